@@ -59,7 +59,7 @@ func (p *poison) load(ctx context.Context, node *kith.Node, index int) error {
 	return errors.New("poison")
 }
 
-// containBadShards checks No harm while one shard fails or kills, or while no shard can load.
+// containBadShards checks that nothing else is harmed while one shard fails or kills, or while no shard can load.
 func (s *shardService) containBadShards(chance *rand.Rand, names []string, mayKill bool) {
 	s.awaitStatus("the earlier faults to be over", nil, func(i shard.Info) bool {
 		return i.Failed == 0 && !i.Moving && i.Age > 6*time.Second
@@ -138,7 +138,7 @@ func (s *shardService) wantReadyForShards(names []string) {
 	for _, name := range names {
 		err := s.c.Node(name).CheckReady(sim.WithTimeout(s.t, time.Second))
 		if err != nil && strings.Contains(err.Error(), "all shards of") {
-			s.t.Errorf("No harm: %s: %v", name, err)
+			s.t.Errorf("%s: %v", name, err)
 		}
 	}
 }

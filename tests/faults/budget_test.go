@@ -15,9 +15,30 @@ import (
 type budget struct {
 	network memnet.Conditions
 	sync    time.Duration          // of each fsync
+	late    time.Duration          // the scheduling delay
+	tuned   bool                   // time-outs, sessions or crash detection are not the default
 	short   func(node string) bool // whether it has sessions of one second
 
-	earlierFaults bool // have ended, but the leader remembers them
+	tally         tally // of a random test
+	earlierFaults bool  // have ended, but the leader remembers them
+}
+
+// timelyLimit is the longest round trip, fsync and scheduling delay of a timely node.
+const timelyLimit = 100 * time.Millisecond
+
+// isOrdinary reports whether the cluster has default settings and timely nodes. A lost packet makes a
+// round trip too long.
+func (b *budget) isOrdinary() bool {
+	round := 2 * (b.network.Delay + b.network.Jitter)
+	return !b.tuned && max(round, b.sync, b.late) <= timelyLimit && b.network.Loss == 0 && b.network.Bandwidth == 0
+}
+
+// counted makes b the budget of a random test, and returns it.
+func (b *budget) counted() *budget {
+	if b.tally = slowOrTuned; b.isOrdinary() {
+		b.tally = ordinaryClusters
+	}
+	return b
 }
 
 // newBudget returns the budget of a cluster with fast disks and default sessions.

@@ -27,7 +27,7 @@ func TestSessionsOutlastSlowElection(t *testing.T) {
 
 				c.PowerOff(sim.AwaitLeader(t, c).Name())
 				time.Sleep(recoveryTime + kith.DefaultSessionTTL)
-				harm.check(t, tolerance{sound: c.Nodes(), elections: 1, moreElections: slowElections})
+				harm.check(t, tolerance{sound: c.Nodes(), elections: 1, reruns: 2})
 			})
 		})
 	}

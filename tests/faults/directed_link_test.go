@@ -156,7 +156,7 @@ func TestShortTimeoutsSettleOnNarrowLinks(t *testing.T) {
 			sim.MustSet(t, c.Nodes()[0], "large", string(sim.RandomBytes(narrowLink/4)))
 			time.Sleep(time.Second)
 		}
-		harm.check(t, tolerance{moreElections: narrowElections})
+		harm.check(t, tolerance{reruns: 2})
 	})
 }
 

@@ -17,7 +17,8 @@ import (
 // TestRandomFaults runs clients that write, read and hold locks, while nodes are killed, lose power, are paused and
 // partitioned, lose their disks, leave the peers list for a while and have wrong clocks, while firewalls reject and
 // proxies die, and checks the results.
-// Nodes also half work. After that, a half failure or a strain lasts long enough to check Progress, Truth and No harm.
+// Nodes also half work. After that, a half failure or a strain lasts long enough to count its harm.
+// An ordinary cluster ends with a check of Containment.
 // Locks are held by nodes, by several handles of one client, and over HTTP.
 // Every other seed has observers, some have zones or a spare, and a few have so many learners that some are paced. make soak runs thousands of seeds.
 func TestRandomFaults(t *testing.T) {
@@ -76,6 +77,7 @@ func randomFaults(t *testing.T, seed uint64) {
 		wg.Wait()
 		stopAgents()
 
+		healed := time.Now()
 		healAll(t, c, names)
 		shared.end(t)
 		awaitEmptyQueues(t, c)
@@ -84,7 +86,16 @@ func randomFaults(t *testing.T, seed uint64) {
 		readAllKeys(t, c, h)
 		stopWatching()
 		watchers.Wait()
+		forgetFaults(t, c, b)
+		if took := time.Since(healed); took > serviceTime {
+			t.Errorf("Recovery has taken %v", took)
+		}
+
 		checkHalfFailure(t, c, b, chance)
+		if b.contains(settleTime) && !t.Failed() {
+			heal := randomOutage(t, c, chance).endure(t, c, b, settleTime)
+			heal()
+		}
 		t.Log(h.History().Summary())
 		check.Verify(t, seedCommand(t, seed), h)
 	})

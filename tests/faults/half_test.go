@@ -1,7 +1,6 @@
 package faults_test
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,7 +17,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
-	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/tests/sim"
 )
@@ -26,8 +24,6 @@ import (
 const (
 	// recoveryTime is how long a half failure may impair the sound nodes, and stay unreported.
 	recoveryTime = 15 * time.Second
-	// cleanTime is how long doctor may report a fault that has healed.
-	cleanTime = 2 * recoveryTime
 	// moveTime is how long a leader may stay when its link to a voter has failed.
 	moveTime = 6 * time.Second
 	// callTime is the time that a write or an acquisition may take on a slow cluster.
@@ -162,16 +158,10 @@ func (f halfFailure) String() string {
 	return fmt.Sprintf("%s: %s", describe(f.node), f.name)
 }
 
-// checkHalfFailure checks Progress, Truth and No harm in a cluster of randomCluster whose other
+// checkHalfFailure counts the harm in a cluster of randomCluster whose other
 // faults have ended: under a random strain, or a random half failure.
 func checkHalfFailure(t *testing.T, c *kithtest.Cluster, b *budget, chance *rand.Rand) {
 	t.Helper()
-	for _, n := range c.Nodes() {
-		c.SetWallClock(n.Name(), 0)
-	}
-
-	b.earlierFaults = true
-	awaitCleanDoctor(t, c, b, c.Nodes()[0], grace{})
 	if t.Failed() {
 		return
 	}
@@ -180,10 +170,10 @@ func checkHalfFailure(t *testing.T, c *kithtest.Cluster, b *budget, chance *rand
 	switch kind := chance.IntN(20); {
 	case kind == 0: // it takes longest
 		checkLossyFollower(t, c, b)
-		awaitCleanDoctor(t, c, b, node, probationGrace)
+		awaitCleanDoctor(t, c, b, node, probationTime)
 	case kind < 8:
 		strains[chance.IntN(len(strains))].check(t, c, b, node)
-		awaitCleanDoctor(t, c, b, node, grace{})
+		awaitCleanDoctor(t, c, b, node, cleanTime)
 	default:
 		checkRandomHalfFailure(t, c, b, chance)
 	}
@@ -195,10 +185,8 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster, b *budget) {
 	t.Helper()
 	lossy := sim.NodeByRole(t, c, "follower")
 	t.Logf("%s (follower): it loses packets", lossy.Name())
-	may := tolerance{sound: sim.OtherNodes(c, lossy), moreElections: lossyElections, votes: lossyVotes, clients: true, exempt: make(map[*kith.Node]exemption)}
-	for _, n := range may.sound {
-		may.exempt[n] = b.lossInElection(n.Name())
-	}
+	// It loses its vote, gets it back once, and loses it again (S6). Each change moves two votes.
+	may := tolerance{tally: b.tally, sound: sim.OtherNodes(c, lossy), votes: 6, clients: true}
 	harm := watchHarm(t, c)
 
 	setPathsOf(c, lossy, memnet.Conditions{Delay: 50 * time.Millisecond, Loss: 0.4})
@@ -215,10 +203,10 @@ func checkRandomHalfFailure(t *testing.T, c *kithtest.Cluster, b *budget, chance
 	witness, heal := f.endure(t, c, b)
 	defer heal()
 
-	if f.stuck && len(c.Peers().Peers) == sim.SizeWithSpare {
+	if f.stuck && b.tuned && len(c.Peers().Peers) == sim.SizeWithSpare {
 		for deadline := time.Now().Add(recoveryTime); slices.Contains(sim.VoterNames(witness), f.node.Name()); sim.Pause(t.Context()) {
 			if time.Now().After(deadline) {
-				t.Errorf("Progress: %s stores nothing, and keeps its vote beside a spare", f.node.Name())
+				t.Errorf("%s stores nothing, and keeps its vote beside a spare", f.node.Name())
 				return
 			}
 		}
@@ -255,9 +243,23 @@ func (f halfFailure) deposes(leader *kith.Node) bool {
 	return f.node == leader && !f.harmless
 }
 
+// staysOut reports whether the fault keeps n from the leader for good. Nodes relay no messages of Raft,
+// and leadership moves only for the sake of voters.
+func (f halfFailure) staysOut(n, leader *kith.Node) bool {
+	return f.link && f.hits(leader) && f.hits(n) && !votes(n)
+}
+
+// leavesBehind reports whether the fault keeps the leader's entries from a node.
+func (f halfFailure) leavesBehind(leader *kith.Node) bool {
+	if f.link {
+		return f.hits(leader)
+	}
+	return !f.harmless
+}
+
 // tolerance returns what the fault may cost.
 func (f halfFailure) tolerance(c *kithtest.Cluster, b *budget, leader *kith.Node) tolerance {
-	may := tolerance{sound: c.Nodes(), exempt: make(map[*kith.Node]exemption), clients: f.link || !f.harmless}
+	may := tolerance{tally: b.tally, sound: c.Nodes(), clients: f.link || !f.harmless}
 	if f.uncallable {
 		may.uncallable = f.node.Name()
 	}
@@ -268,20 +270,13 @@ func (f halfFailure) tolerance(c *kithtest.Cluster, b *budget, leader *kith.Node
 		}
 	}
 	if f.deposes(leader) {
-		may.elections, may.moreElections = 1, secondElection
+		may.elections, may.reruns = 1, 1 // it can win once more, with the longer log
 	}
-
-	for _, n := range may.sound {
-		if f.staysOut(n, leader) {
-			may.exempt[n] = noRelay
-		} else if f.deposes(leader) {
-			may.exempt[n] = cmp.Or(b.lossInElection(n.Name()), b.lossInBacklog(f, n, leader))
-		}
-	}
+	may.sound = slices.DeleteFunc(may.sound, func(n *kith.Node) bool { return f.staysOut(n, leader) })
 	return may
 }
 
-// check applies the fault to a cluster in which all is well, checks Progress, Truth and No harm,
+// check applies the fault to a cluster in which all is well, checks what that costs,
 // heals it, and checks the recovery.
 func (f halfFailure) check(t *testing.T, c *kithtest.Cluster, b *budget) {
 	t.Helper()
@@ -295,14 +290,9 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witne
 	t.Log(f)
 	leader := sim.AwaitLeader(t, c)
 	may := f.tolerance(c, b, leader)
-	witness = may.sound[slices.IndexFunc(may.sound, func(n *kith.Node) bool { return n != f.node && !f.staysOut(n, leader) })]
+	witness = may.sound[slices.IndexFunc(may.sound, func(n *kith.Node) bool { return n != f.node })]
 	bystander := may.sound[slices.IndexFunc(may.sound, func(n *kith.Node) bool { return !f.hits(n) })]
 	harm, locks := watchHarm(t, c), holdAndAwait(t, c, f.node, witness)
-
-	var election grace
-	if f.deposes(leader) {
-		election = b.electionGrace()
-	}
 
 	f.apply(c, f.node.Name(), f.other.Name())
 	began := time.Now()
@@ -313,109 +303,42 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witne
 
 	var checks sync.WaitGroup
 	time.Sleep(time.Until(began.Add(recoveryTime - callTime)))
-	for _, n := range may.sound {
-		g := election.plus(b.backlogGrace(f, n, leader, recoveryTime))
-		checks.Go(func() {
-			if may.exempt[n] == noRelay {
-				noRelay.excuse(t, tryWrite(t, n))
-			} else {
-				checkWrite(t, n, g)
-			}
-		})
-	}
-	checks.Go(func() { f.checkTruth(t, c, b, witness, election) })
+	checks.Go(func() { b.tally.checkWrites(t, may.sound, within(callTime)) })
+	checks.Go(func() { f.checkDoctor(t, c, b, witness) })
 
 	time.Sleep(callTime)
-	checkNow(t, b.sessionGrace().plus(election), func() error { return locks.check(bystander) })
+	b.tally.await(t, lateTakeover, deadTime, func() error { return locks.check(bystander) })
 	checks.Wait()
 	harm.check(t, may)
 
 	return witness, func() {
 		c.Heal()
 		resume()
-		missed := time.Since(began)
-		load.checkRecovery(t, f.node, cmp.Or(b.backlogGrace(f, f.node, leader, missed), b.backlogGrace(f, f.other, leader, missed)))
-		locks.end()
-		awaitCleanDoctor(t, c, b, witness, grace{})
-	}
-}
-
-// checkNow fails the test unless check passes now, or within the grace.
-func checkNow(t *testing.T, g grace, check func() error) {
-	t.Helper()
-	due := time.Now()
-	failure := check()
-	if failure == nil {
-		return
-	}
-
-	for pause := time.Second; time.Since(due) < g.extra; pause = min(2*pause, 8*time.Second) {
-		time.Sleep(min(pause, g.extra-time.Since(due)))
-		if late := time.Since(due); check() == nil {
-			g.exemption.excuse(t, fmt.Errorf("for up to %v: %w", late, failure))
-			return
+		var backlog time.Duration
+		if f.leavesBehind(leader) {
+			backlog = b.backlog(time.Since(began))
 		}
-	}
-	t.Error(failure)
-}
-
-// checkWrite fails the test unless a write returns within callTime and the grace.
-func checkWrite(t *testing.T, n *kith.Node, g grace) {
-	due := time.Now().Add(callTime)
-	if _, err := n.KV().Set(sim.WithTimeout(t, callTime+g.extra), "half/progress", nil); err != nil {
-		t.Errorf("Progress: %s cannot write within %v: %v", n.Name(), recoveryTime+g.extra, err)
-	} else if late := time.Since(due); late > 0 {
-		g.exemption.excuse(t, fmt.Errorf("against Progress: %s writes %v late", n.Name(), late))
+		load.checkRecovery(t, f.node, recoveryTime+backlog)
+		locks.end()
+		awaitCleanDoctor(t, c, b, witness, cleanTime)
 	}
 }
 
-func tryWrite(t *testing.T, n *kith.Node) error {
-	_, err := n.KV().Set(sim.WithTimeout(t, callTime), "half/progress", nil)
-	return err
-}
-
-// checkTruth fails the test unless doctor names the fault after callTime.
-func (f halfFailure) checkTruth(t *testing.T, c *kithtest.Cluster, b *budget, witness *kith.Node, g grace) {
+// checkDoctor checks that doctor names the fault after callTime.
+func (f halfFailure) checkDoctor(t *testing.T, c *kithtest.Cluster, b *budget, witness *kith.Node) {
 	due := time.Now().Add(callTime)
-	if f.latent && tryWrite(t, f.node) == nil && (!f.link || tryWrite(t, f.other) == nil) {
+	if f.latent && tryWrite(t, f.node, callTime) == nil && (!f.link || tryWrite(t, f.other, callTime) == nil) {
 		return
 	}
 
 	time.Sleep(time.Until(due))
-	checkNow(t, g, func() error {
+	b.tally.await(t, lateFinding, recoveryTime, func() error {
 		findings := findFaults(t, c, b, witness)
 		if sim.Blames(findings, f.node.Name()) || f.link && sim.Blames(findings, f.other.Name()) {
 			return nil
 		}
-		return fmt.Errorf("against Truth: doctor on %s does not name %s:\n%s", witness.Name(), f.node.Name(), sim.FaultsText(findings))
+		return fmt.Errorf("doctor on %s does not name %s:\n%s", witness.Name(), f.node.Name(), sim.FaultsText(findings))
 	})
-}
-
-// findFaults returns the findings of doctor that the cluster's setup does not explain.
-func findFaults(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node) []kithtype.Finding {
-	t.Helper()
-	return slices.DeleteFunc(sim.Diagnose(t, c, on), func(f kithtype.Finding) bool { return f.Level == kithtype.LevelOK || b.explains(c, f) })
-}
-
-// awaitCleanDoctor fails the test unless doctor finds nothing within cleanTime and the grace.
-func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node, g grace) {
-	t.Helper()
-	var findings []kithtype.Finding
-	clean := func() error {
-		if findings = findFaults(t, c, b, on); len(findings) > 0 {
-			return fmt.Errorf("against Truth: all is well, and doctor on %s finds:\n%s", on.Name(), sim.FaultsText(findings))
-		}
-		return nil
-	}
-
-	due := time.Now().Add(cleanTime)
-	for pause := time.Second; pause < time.Until(due); pause = min(2*pause, 8*time.Second) {
-		if time.Sleep(pause); clean() == nil {
-			return
-		}
-	}
-	time.Sleep(time.Until(due))
-	checkNow(t, cmp.Or(g, b.relapseGrace(findings)), clean)
 }
 
 // halfLocks are two locks that a failing node could keep from all others: it cannot release the
@@ -464,7 +387,7 @@ func (l *halfLocks) check(on *kith.Node) error {
 			return err
 		}
 		if taken {
-			return fmt.Errorf("against Progress: %s is neither in use nor free after %v", name, recoveryTime)
+			return fmt.Errorf("%s is neither in use nor free after %v", name, recoveryTime)
 		}
 	}
 	return nil

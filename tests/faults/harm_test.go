@@ -18,7 +18,7 @@ import (
 	"github.com/kith-go/kith/tests/sim"
 )
 
-// harmWatch checks No harm: sound nodes keep their sessions, locks, slots and shards, some node
+// harmWatch checks that sound nodes keep their sessions, locks, slots and shards, some node
 // is ready, and leadership and votes settle.
 type harmWatch struct {
 	c      *kithtest.Cluster
@@ -29,7 +29,6 @@ type harmWatch struct {
 	term             uint64
 	voters           []string
 	elections, votes []string // one text for each change
-	workers          workerLog
 }
 
 // tolerance is what a fault may cost.
@@ -40,9 +39,9 @@ type tolerance struct {
 	elections  int          // new leaders that the fault calls for: 0 or 1
 	votes      int          // votes that are given or taken
 
-	exempt        map[*kith.Node]exemption // for sound nodes that lose their session
-	moreElections allowance[int]
-	clients       bool // renewals through some node can fail, or outlast a client's session
+	tally   tally // for what exceeds this
+	reruns  int   // further elections that a directed test accepts; a random one counts them
+	clients bool  // renewals through some node can fail, or outlast a client's session
 }
 
 // duties are what one node holds.
@@ -57,7 +56,7 @@ type duties struct {
 func watchHarm(t *testing.T, c *kithtest.Cluster) *harmWatch {
 	t.Helper()
 	nodes := c.Nodes()
-	w := &harmWatch{c: c, duties: make([]*duties, len(nodes)), workers: make(workerLog)}
+	w := &harmWatch{c: c, duties: make([]*duties, len(nodes))}
 
 	var wg sync.WaitGroup
 	errs := make([]error, len(nodes))
@@ -102,7 +101,7 @@ func takeDuties(ctx context.Context, n *kith.Node) (*duties, error) {
 	return &duties{n, held, slot, sets}, err
 }
 
-// sample notes changes of the leader, of its voters, and of the workers that it knows.
+// sample notes changes of the leader and of its voters.
 func (w *harmWatch) sample(after time.Duration) {
 	for _, n := range w.c.Nodes() {
 		s := n.Status().Consensus
@@ -120,16 +119,20 @@ func (w *harmWatch) sample(after time.Duration) {
 			}
 		}
 		w.term, w.voters = s.Term, voters
-		w.workers.note(n)
 	}
 }
 
-// check fails the test if a fault has cost more than it may, and ends the watch. Call it while the
-// fault lasts.
+// check compares what a fault has cost with what it may, and ends the watch. Call it while the fault lasts.
 func (w *harmWatch) check(t *testing.T, may tolerance) {
 	t.Helper()
 	w.checkCluster(t, may)
 	w.checkDuties(t, may)
+	w.end(t)
+}
+
+// end stops the counting, and releases the locks and slots.
+func (w *harmWatch) end(t *testing.T) {
+	w.stop()
 
 	var releases sync.WaitGroup
 	defer releases.Wait()
@@ -144,16 +147,23 @@ func (w *harmWatch) check(t *testing.T, may tolerance) {
 func (w *harmWatch) checkCluster(t *testing.T, may tolerance) {
 	t.Helper()
 	if err := anyReady(t, w.c.Nodes()); err != nil {
-		t.Errorf("No harm: no node is ready:\n%v", err)
+		t.Errorf("no node is ready:\n%v", err)
 	}
 
 	w.stop()
-	if excess := len(w.elections) - may.elections; excess > 0 {
-		may.moreElections.covering(excess).excuse(t,
-			fmt.Errorf("against No harm: %d new leaders, want at most %d: %q", len(w.elections), may.elections, w.elections))
+	excess := len(w.elections) - may.elections
+	if may.tally == strict {
+		excess -= may.reruns
+	}
+	leaders := fmt.Errorf("%d new leaders, want %d: %q", len(w.elections), may.elections, w.elections)
+	if excess > 0 {
+		may.tally.add(t, extraElection, leaders)
+	}
+	if excess >= 3 {
+		may.tally.add(t, manyElections, leaders)
 	}
 	if len(w.votes) > may.votes {
-		t.Errorf("No harm: %d changes of votes, want at most %d: %q", len(w.votes), may.votes, w.votes)
+		t.Errorf("%d changes of votes, want at most %d: %q", len(w.votes), may.votes, w.votes)
 	}
 }
 
@@ -161,96 +171,70 @@ func (w *harmWatch) checkCluster(t *testing.T, may tolerance) {
 func (w *harmWatch) checkDuties(t *testing.T, may tolerance) {
 	t.Helper()
 	for _, d := range w.duties {
-		if e, err := d.lost(may, w.workers); err != nil && slices.Contains(may.sound, d.node) {
-			e.excuse(t, fmt.Errorf("against No harm: %s (%s) is sound, and has lost %w; new leaders: %q",
-				d.node.Name(), d.node.Status().Consensus.State, err, w.elections))
+		m, err := d.lost(may)
+		if err == nil || !slices.Contains(may.sound, d.node) {
+			continue
+		}
+
+		err = fmt.Errorf("%s (%s) is sound, and has lost %w; new leaders: %q", d.node.Name(), d.node.Status().Consensus.State, err, w.elections)
+		if m == "" {
+			t.Error(err)
+		} else {
+			may.tally.add(t, m, err)
 		}
 	}
 }
 
-// lost returns the first duty that the node no longer has, and what excuses that.
-func (d *duties) lost(may tolerance, workers workerLog) (exemption, error) {
+// lost returns the first duty that the node no longer has. The miss is "" if no fault can explain that.
+func (d *duties) lost(may tolerance) (miss, error) {
 	if err := context.Cause(d.held.Context()); err != nil {
-		return may.exempt[d.node], fmt.Errorf("its lock: %w", err)
+		return lostSession, fmt.Errorf("its lock: %w", err)
 	}
 	if err := context.Cause(d.slot.Context()); err != nil {
-		return may.exempt[d.node], fmt.Errorf("its slot: %w", err)
+		return lostSession, fmt.Errorf("its slot: %w", err)
 	}
 	if d.node.Name() == may.uncallable {
-		return notExempt, nil
+		return "", nil
 	}
 
 	sets, _ := d.node.ShardSets() // a node without state has none
 	for _, before := range d.sets {
 		i := slices.IndexFunc(sets, func(s shard.Status) bool { return s.Name == before.Name })
 		if i < 0 {
-			return notExempt, fmt.Errorf("the set %s", before.Name)
+			return "", fmt.Errorf("the set %s", before.Name)
 		}
-		if loss := lostShards(d.node.Name(), before, sets[i], may); len(loss.shards) > 0 {
-			loss.displaced += workers.ownedBetween(before, sets[i])
-			return loss.exemption(may), fmt.Errorf("shards of %s: %+v", before.Name, loss)
+		if lost := may.lostShards(d.node.Name(), before, sets[i]); len(lost) > 0 {
+			return may.causeOfMove(d.node.Name(), before, sets[i]), fmt.Errorf("the shards %v of %s", lost, before.Name)
 		}
 	}
-	return notExempt, nil
+	return "", nil
 }
 
-// shardLoss describes the shards that a node's worker should have kept.
-type shardLoss struct {
-	shards      []int
-	ofClient    bool // the worker has a client's session
-	workerEnded bool
-	hasShare    bool // it still has its part of an even distribution
-	displaced   int  // the shards of the workers that have ended or cannot be called
-}
-
-func lostShards(node string, before, now shard.Status, may tolerance) (loss shardLoss) {
+// lostShards returns the shards that a node's worker should have kept.
+func (may tolerance) lostShards(node string, before, now shard.Status) (lost []int) {
 	for i, s := range before.Shards {
 		if s.Owner == node && !s.Moving && now.Shards[i].Token != s.Token && !slices.Contains(may.shards, i) {
-			loss.shards = append(loss.shards, i)
+			lost = append(lost, i)
 		}
 	}
+	return lost
+}
 
+// causeOfMove says why a node that has kept its session has lost shards: its worker was a client's, or
+// the loss of another worker has upset the balance. It returns "" if neither is the case.
+func (may tolerance) causeOfMove(node string, before, now shard.Status) (cause miss) {
 	for _, w := range before.Workers {
 		i := slices.IndexFunc(now.Workers, func(other shard.Worker) bool { return other.Token == w.Token && !other.Leaving })
-		switch {
-		case w.Node == node:
-			loss.ofClient, loss.workerEnded = w.Client != "", i < 0
-			loss.hasShare = i >= 0 && now.Workers[i].Planned >= now.Count/len(before.Workers)
+		switch own := w.Node == node; {
+		case own && i < 0 && w.Client != "" && may.clients:
+			return lostClientSession
+		case own && (i < 0 || now.Workers[i].Planned < now.Count/len(before.Workers)):
+			return ""
 		case i < 0 || w.Node == may.uncallable:
-			loss.displaced += w.Owned
+			cause = extraMove
 		}
 	}
-	return loss
-}
-
-// workerLog has the most shards that each worker has owned.
-type workerLog map[workerID]int
-
-type workerID struct {
-	set   string
-	token uint64
-}
-
-func (l workerLog) note(n *kith.Node) {
-	sets, _ := n.ShardSets() // a node that has stopped has none
-	for _, s := range sets {
-		for _, w := range s.Workers {
-			id := workerID{s.Name, w.Token}
-			l[id] = max(l[id], w.Owned)
-		}
-	}
-}
-
-// ownedBetween returns the shards of the workers that have both joined and ended between two looks at a
-// set. A lasting fault can end several workers of one node in a row.
-func (l workerLog) ownedBetween(before, now shard.Status) (shards int) {
-	seen := slices.Concat(before.Workers, now.Workers)
-	for id, owned := range l {
-		if id.set == now.Name && !slices.ContainsFunc(seen, func(w shard.Worker) bool { return w.Token == id.token }) {
-			shards += owned
-		}
-	}
-	return shards
+	return cause
 }
 
 // anyReady returns nil if one of the nodes passes its readiness probe, and otherwise all errors.
@@ -258,17 +242,13 @@ func anyReady(t *testing.T, nodes []*kith.Node) error {
 	ctx, cancel := context.WithTimeout(t.Context(), callTime)
 	defer cancel()
 
-	var probes sync.WaitGroup
-	errs := make([]error, len(nodes))
-	for i, n := range nodes {
-		probes.Go(func() {
-			if errs[i] = n.CheckReady(ctx); errs[i] == nil {
-				cancel()
-			}
-		})
-	}
-	probes.Wait()
-
+	errs := onEach(nodes, func(n *kith.Node) error {
+		err := n.CheckReady(ctx)
+		if err == nil {
+			cancel()
+		}
+		return err
+	})
 	if slices.Contains(errs, nil) {
 		return nil
 	}

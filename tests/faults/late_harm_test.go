@@ -2,27 +2,11 @@ package faults_test
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/tests/sim"
 )
-
-// nodeOutage is a way in which a node fails completely.
-type nodeOutage struct {
-	name  string
-	apply func(c *kithtest.Cluster, node string)
-	ends  bool // the process ends
-}
-
-var nodeOutages = []nodeOutage{
-	{name: "freezes", apply: (*kithtest.Cluster).Pause},
-	{name: "is cut off", apply: func(c *kithtest.Cluster, node string) { c.Partition([]string{node}) }},
-	{name: "loses power", apply: (*kithtest.Cluster).PowerOff, ends: true},
-	{name: "is killed", apply: (*kithtest.Cluster).Kill, ends: true},
-}
 
 // randomVictim chooses a node, mostly the leader.
 func (r *lateRun) randomVictim(leader *kith.Node) *kith.Node {
@@ -32,35 +16,25 @@ func (r *lateRun) randomVictim(leader *kith.Node) *kith.Node {
 	return r.anyOf(sim.OtherNodes(r.c, leader))
 }
 
-// takeOut gives a node a random outage, and fails the test unless all others write within the limit.
+// takeOut gives a node a random outage, and checks that all others write within the limit.
 func (r *lateRun) takeOut(victim *kith.Node, limit time.Duration) {
-	o := nodeOutages[r.chance.IntN(len(nodeOutages))]
+	o := nodeFaults[r.chance.IntN(len(nodeFaults))]
 	r.t.Logf("%s: %s (%s) %s", time.Now().Format(time.StampMilli), victim.Name(), victim.Status().Consensus.State, o.name)
 	if o.ends {
 		r.shards.nodeStopped(victim.Name())
 	}
 	o.apply(r.c, victim.Name())
-
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	for _, n := range sim.OtherNodes(r.c, victim) {
-		wg.Go(func() {
-			if _, err := n.KV().Set(sim.WithTimeout(r.t, limit), "late/progress", nil); err != nil {
-				r.fail(n, "no write within %v after %s %s: %v", limit, victim.Name(), o.name, err)
-			}
-		})
-	}
+	r.budget.tally.checkWrites(r.t, sim.OtherNodes(r.c, victim), within(limit))
 }
 
 // checkFailureOfLateNode makes one node late, and takes it out before the cluster has adapted. All
-// others are sound and punctual, so they must lose nothing. The cluster is whole again afterwards.
+// others are sound and punctual, so they should lose nothing. The cluster is whole again afterwards.
 func (r *lateRun) checkFailureOfLateNode() {
 	t, c := r.t, r.c
 	harm, leader := watchHarm(t, c), sim.AwaitLeader(t, c)
 	victim := r.randomVictim(leader)
 	l := busyLoad{nodes: []string{victim.Name()}, delay: r.between(stepDelay/2, 3*stepDelay/2), ramp: r.between(0, 4*time.Second)}
-	may := tolerance{sound: sim.OtherNodes(c, victim), elections: l.handOvers(leader)}
-	may.moreElections, _ = l.elections(leader)
+	may := tolerance{tally: r.budget.tally, sound: sim.OtherNodes(c, victim), elections: l.handOvers(leader)}
 
 	stop := r.start(l)
 	time.Sleep(l.ramp + r.between(0, 3*time.Second))
@@ -73,11 +47,11 @@ func (r *lateRun) checkFailureOfLateNode() {
 }
 
 // checkFailureUnderLoad takes a node out of a cluster that has adapted to a load. A late node is
-// sound, so all others must keep what the load has left them.
+// sound, so all others should keep what the load has left them.
 func (r *lateRun) checkFailureUnderLoad(l busyLoad, harm *harmWatch) {
 	var intact []*kith.Node
 	for _, d := range harm.duties {
-		if _, err := d.lost(tolerance{}, harm.workers); err == nil {
+		if _, err := d.lost(tolerance{}); err == nil {
 			intact = append(intact, d.node)
 		}
 	}
@@ -92,5 +66,5 @@ func (r *lateRun) checkFailureUnderLoad(l busyLoad, harm *harmWatch) {
 		defer r.c.Heal()
 		defer r.c.Resume(victim.Name())
 	}
-	harm.checkDuties(r.t, tolerance{sound: slices.DeleteFunc(intact, func(n *kith.Node) bool { return n == victim })})
+	harm.checkDuties(r.t, tolerance{tally: r.budget.tally, sound: slices.DeleteFunc(intact, func(n *kith.Node) bool { return n == victim })})
 }

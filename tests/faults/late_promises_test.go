@@ -2,6 +2,7 @@ package faults_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -30,9 +31,8 @@ func (r *lateRun) checkPromises() {
 	l, harm := r.randomLoad(), watchHarm(t, c)
 	time.Sleep(r.between(time.Second, 4*time.Second))
 	leader := sim.AwaitLeader(t, c)
-	atBegin, atEnd := l.elections(leader)
 
-	stopWatching := r.watchNodes()
+	stopWatching := r.watchNodes(l)
 	defer stopWatching()
 	stopLoad := r.start(l)
 	defer stopLoad()
@@ -40,17 +40,13 @@ func (r *lateRun) checkPromises() {
 		defer writeInTurns(t, c, nil)()
 	}
 
-	may := tolerance{sound: c.Nodes(), elections: l.handOvers(leader), moreElections: atBegin, exempt: make(map[*kith.Node]exemption)}
-	for _, n := range may.sound {
-		may.exempt[n] = l.lossOf(n)
-	}
+	may := tolerance{tally: r.budget.tally, sound: c.Nodes(), elections: l.handOvers(leader)}
 	time.Sleep(l.ramp + 2*recoveryTime)
 	if !l.isFree() {
 		may.sound = nil
 		r.shards.awaitSlowBalance(len(r.names), "recovered-", lateWriteHops*l.delay)
 	}
 	r.checkService(l)
-	r.checkDoctor(l)
 
 	if r.chance.IntN(4) != 0 {
 		harm.checkCluster(t, may)
@@ -62,10 +58,9 @@ func (r *lateRun) checkPromises() {
 
 	stopLoad()
 	time.Sleep(calmTime)
-	may.moreElections = atBegin.plus(atEnd)
 	harm.check(t, may)
 	stopWatching()
-	awaitCleanDoctor(t, c, r.budget, c.Nodes()[0], grace{})
+	awaitCleanDoctor(t, c, r.budget, c.Nodes()[0], cleanTime)
 
 	leader = sim.AwaitLeader(t, c)
 	r.checkTakeover("a power loss", r.anyOf(sim.OtherNodes(c, leader)), leader, c.PowerOff, kith.DefaultSessionTTL*11/10)
@@ -74,15 +69,24 @@ func (r *lateRun) checkPromises() {
 func (r *lateRun) anyOf(nodes []*kith.Node) *kith.Node { return nodes[r.chance.IntN(len(nodes))] }
 
 // watchNodes checks what must hold at any time, until stop is called.
-func (r *lateRun) watchNodes() (stop func()) {
+func (r *lateRun) watchNodes(l busyLoad) (stop func()) {
+	unready := strict
+	if !l.isFree() { // such a jump can leave the cluster without a leader for a while
+		unready = r.budget.tally
+	}
+
 	var wg sync.WaitGroup
 	ctx, cancel := context.WithCancel(r.t.Context())
 	for _, n := range r.c.Nodes() {
 		wg.Go(func() { r.watchSessions(ctx, n) })
 		wg.Go(func() { r.watchMembers(ctx, n) })
 		wg.Go(func() { r.watchShards(ctx, n) })
-		wg.Go(func() { r.watchProbe(ctx, n, "/livez") })
-		wg.Go(func() { r.watchProbe(ctx, n, "/readyz") })
+		wg.Go(func() {
+			if err := r.watchProbe(ctx, n, "/livez"); err != nil {
+				r.t.Error(err)
+			}
+		})
+		wg.Go(func() { unready.add(r.t, lateProgress, r.watchProbe(ctx, n, "/readyz")) })
 	}
 	return func() {
 		cancel()
@@ -96,7 +100,7 @@ func (r *lateRun) fail(n *kith.Node, format string, args ...any) {
 	r.t.Errorf("%s: %s (%s): "+format, append([]any{time.Now().Format(time.StampMilli), n.Name(), n.Status().Consensus.State}, args...)...)
 }
 
-// watchSessions fails the test if n loses a second session. The first is left to watchHarm.
+// watchSessions counts it if n loses a second session. The first is left to watchHarm.
 func (r *lateRun) watchSessions(ctx context.Context, n *kith.Node) {
 	for lost := 0; ctx.Err() == nil; sim.Pause(ctx) {
 		s, err := n.Sys().Session(ctx)
@@ -108,7 +112,7 @@ func (r *lateRun) watchSessions(ctx context.Context, n *kith.Node) {
 		case <-ctx.Done():
 		case <-s.Context.Done():
 			if lost++; lost > 1 {
-				r.fail(n, "it has lost a second session: %v", context.Cause(s.Context))
+				r.budget.tally.add(r.t, secondLostSession, fmt.Errorf("%s: %w", n.Name(), context.Cause(s.Context)))
 				return
 			}
 		}
@@ -129,8 +133,12 @@ func (r *lateRun) watchMembers(ctx context.Context, n *kith.Node) {
 func (r *lateRun) watchShards(ctx context.Context, n *kith.Node) {
 	for wakeup.Sleep(ctx, 2*time.Second) {
 		s, _ := r.shards.set(n).Status() // a set without workers has none
-		if i := slices.IndexFunc(s.Shards, func(i shard.Info) bool { return i.Suspect || i.Quarantine != "" || i.Failed > 0 }); i >= 0 {
+		if i := slices.IndexFunc(s.Shards, func(i shard.Info) bool { return i.Quarantine != "" || i.Failed > 0 }); i >= 0 {
 			r.fail(n, "a shard is blamed: %+v", s.Shards[i])
+			return
+		}
+		if i := slices.IndexFunc(s.Shards, func(i shard.Info) bool { return i.Suspect }); i >= 0 {
+			r.budget.tally.add(r.t, suspectShard, fmt.Errorf("%+v", s.Shards[i]))
 			return
 		}
 		if i := slices.IndexFunc(s.Workers, func(w shard.Worker) bool { return w.Failing || w.Unreachable }); i >= 0 {
@@ -140,13 +148,14 @@ func (r *lateRun) watchShards(ctx context.Context, n *kith.Node) {
 	}
 }
 
-func (r *lateRun) watchProbe(ctx context.Context, n *kith.Node, path string) {
+// watchProbe returns the first failure of a probe, or nil when ctx ends.
+func (r *lateRun) watchProbe(ctx context.Context, n *kith.Node, path string) error {
 	for wakeup.Sleep(ctx, 5*time.Second) {
 		if reply := sim.AskAPI(r.t, n, path); reply.Code != http.StatusOK {
-			r.fail(n, "%s: %d %s", path, reply.Code, reply.Body)
-			return
+			return fmt.Errorf("%s: %s of %s: %d %s", time.Now().Format(time.StampMilli), path, n.Name(), reply.Code, reply.Body)
 		}
 	}
+	return nil
 }
 
 // delayFor returns the scheduling delay that may slow the calls of n: none if n and a majority of
@@ -158,20 +167,14 @@ func (l busyLoad) delayFor(n *kith.Node, stopped ...string) time.Duration {
 	return 0
 }
 
-// checkService checks that all nodes write, and that all shards answer.
+// checkService checks that all nodes write, that all shards answer, and what doctor finds then.
 func (r *lateRun) checkService(l busyLoad) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-
-	for _, n := range r.c.Nodes() {
-		wg.Go(func() {
-			limit := lateWriteHops * (r.budget.write() + l.delayFor(n))
-			if _, err := n.KV().Set(sim.WithTimeout(r.t, limit), "late/progress", nil); err != nil {
-				r.fail(n, "no write within %v: %v", limit, err)
-			}
-		})
+	limit := func(n *kith.Node) time.Duration { return lateWriteHops * (r.budget.write() + l.delayFor(n)) }
+	if !r.budget.tally.checkWrites(r.t, r.c.Nodes(), limit) {
+		time.Sleep(cleanTime) // doctor is right to report that
 	}
 	r.shards.callEachShard(r.shards.set(r.anyOf(r.c.Nodes())), "late-")
+	r.checkDoctor(l)
 }
 
 // checkDoctor checks that doctor blames the program, and nothing else.

@@ -31,7 +31,7 @@ const (
 // TestRandomLateNodes makes one, some or all nodes late, slowly or suddenly, while they hold locks,
 // slots and shards. Three of four seeds check the promises to a busy program. The others add the
 // faults of TestRandomFaults and long partitions, and check safety while sessions stretch and shrink.
-// Both kinds check No harm when a node fails: under a lasting load, or just as it gets late.
+// Both kinds count the harm when a node fails: under a lasting load, or just as it gets late.
 func TestRandomLateNodes(t *testing.T) {
 	forSeeds(t, (*faultsSeeds+1)/2, func(t *testing.T, seed uint64) {
 		chance := rand.New(rand.NewPCG(seed, 4))
@@ -42,7 +42,7 @@ func TestRandomLateNodes(t *testing.T) {
 		}
 
 		kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
-			r := &lateRun{t: t, c: c, chance: chance, budget: newBudget(opts.Conditions), names: kithtest.Names(size)}
+			r := &lateRun{t: t, c: c, chance: chance, budget: newBudget(opts.Conditions).counted(), names: kithtest.Names(size)}
 			sim.AwaitReady(t, c)
 			for _, observer := range sim.AddObservers(c, chance.IntN(3)) {
 				r.names = append(r.names, observer.Name())
@@ -67,7 +67,7 @@ func randomDefaultCluster(seed uint64, chance *rand.Rand) (size int, opts kithte
 	opts = kithtest.Options{
 		Seed:       seed,
 		Conditions: memnet.Conditions{Delay: time.Millisecond, Jitter: 3 * time.Millisecond},
-		Drift:      make(map[string]float64),
+		Drift:      randomDrift(size, chance),
 		Logger:     faultsLogger(),
 		Configure: func(_ string, cfg *kith.Config) {
 			cfg.ReplaceAfter = 20 * time.Second // so that a wrong verdict moves a vote
@@ -75,9 +75,6 @@ func randomDefaultCluster(seed uint64, chance *rand.Rand) (size int, opts kithte
 				cfg.Key, cfg.Insecure = "", true
 			}
 		},
-	}
-	for _, name := range kithtest.Names(size) {
-		opts.Drift[name] = []float64{-0.01, 0, 0.01}[chance.IntN(3)]
 	}
 	return size, opts
 }

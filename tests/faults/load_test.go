@@ -108,9 +108,9 @@ func (l *steadyLoad) addRequests(t *testing.T, from, to *kith.Node) (resume func
 	return resume
 }
 
-// checkRecovery checks that calls stop failing while the load continues, and then stops the load.
-// Call it when the fault of a node has just healed. That node also reads and takes a lock.
-func (l *steadyLoad) checkRecovery(t *testing.T, node *kith.Node, g grace) {
+// checkRecovery checks that calls stop failing within the limit while the load continues, and then stops
+// the load. Call it when the fault of a node has just healed. That node also reads and takes a lock.
+func (l *steadyLoad) checkRecovery(t *testing.T, node *kith.Node, limit time.Duration) {
 	t.Helper()
 	defer l.stop()
 
@@ -136,13 +136,12 @@ func (l *steadyLoad) checkRecovery(t *testing.T, node *kith.Node, g grace) {
 		failure, after, since := l.failure, max(l.began.Sub(healed), 0), time.Since(l.failed)
 		l.mu.Unlock()
 
-		excess := after - recoveryTime
-		if since < quiet && excess <= g.extra {
-			continue
+		if after > limit {
+			t.Errorf("Recovery: a call that began %v after the fault had healed has failed: %v", after, failure)
+			return
 		}
-		if excess > 0 {
-			g.covering(excess).excuse(t, fmt.Errorf("a call that began %v after the fault had healed has failed: %w", after, failure))
+		if since >= quiet {
+			return
 		}
-		return
 	}
 }

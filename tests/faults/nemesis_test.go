@@ -4,12 +4,10 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
-	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/sim"
 )
 
@@ -217,38 +215,6 @@ func (m *nemesis) removePeer(name string) {
 func (m *nemesis) afterWhile(undo func()) {
 	time.Sleep(time.Duration(100+m.chance.IntN(3000)) * time.Millisecond)
 	undo()
-}
-
-// healAll ends all faults and waits until all nodes are ready.
-func healAll(t *testing.T, c *kithtest.Cluster, names []string) {
-	t.Helper()
-	c.Heal()
-	for _, name := range names {
-		c.Resume(name)
-		if !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Name() == name }) {
-			c.Restart(name) // observers are last
-		}
-	}
-	add := func(list *peers.Peers) error { // a node that loses its disk forgets what it was about to edit
-		// Each call changes the list, so that earlier edits without a result have no effect any more.
-		healed, _ := list.Info["healed"].(bool)
-		list.Info = map[string]any{"healed": !healed}
-		for _, p := range c.Peers().Peers {
-			if _, err := list.Get(p.Name); err != nil {
-				list.Peers = append(list.Peers, p)
-			}
-		}
-		return nil
-	}
-	c.Await("the list to be complete", func() bool {
-		return slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.EditPeers(sim.WithTimeout(t, 5*time.Second), add) == nil })
-	})
-	c.Await("all nodes to be members", func() bool {
-		return !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
-			return len(n.Peers().Peers) < len(c.Peers().Peers) || n.Ready(sim.WithTimeout(t, 10*time.Second)) != nil
-		})
-	})
-	sim.AwaitReady(t, c)
 }
 
 // losePowerBehindCommit lets the leader commit while its disk stores nothing. Then the leader loses

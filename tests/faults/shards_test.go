@@ -100,6 +100,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			s.containBadShards(defects, names, handles == 0)
 			s.awaitBalance(len(names), "contained-")
 		}
+		forgetFaults(t, c, b)
 		checkHalfFailure(t, c, b, chance)
 		s.awaitBalance(len(names), "last-")
 

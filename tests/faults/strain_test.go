@@ -88,19 +88,14 @@ func TestStrains(t *testing.T) {
 
 // tolerance returns what the strain may cost.
 func (s strain) tolerance(c *kithtest.Cluster, b *budget, node, leader *kith.Node) tolerance {
-	may := tolerance{
-		sound:         c.Nodes(),
-		exempt:        make(map[*kith.Node]exemption),
-		moreElections: b.electionsUnder(s, node, leader),
-		clients:       s.slow,
-	}
-	for _, n := range may.sound {
-		may.exempt[n] = b.lossUnder(s, n.Name())
+	may := tolerance{tally: b.tally, sound: c.Nodes(), clients: s.slow}
+	if s.syncs && (s.shared || node == leader) {
+		may.reruns = 1 // a leader that is suddenly slow looks silent
 	}
 	return may
 }
 
-// check applies the strain to a cluster in which all is well, checks No harm, ends it, and checks
+// check applies the strain to a cluster in which all is well, checks what that costs, ends it, and checks
 // the recovery. Disks and paths that it has slowed down are fast afterwards.
 func (s strain) check(t *testing.T, c *kithtest.Cluster, b *budget, node *kith.Node) {
 	t.Helper()
@@ -117,7 +112,7 @@ func (s strain) check(t *testing.T, c *kithtest.Cluster, b *budget, node *kith.N
 	cancel()
 	run.wg.Wait()
 	c.Heal()
-	load.checkRecovery(t, node, grace{})
+	load.checkRecovery(t, node, recoveryTime)
 }
 
 // strained is a cluster under a strain.

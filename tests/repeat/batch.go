@@ -20,6 +20,7 @@ var suites = []suite{
 	{"requests", "./tests/faults", "TestRandomFaultsWithRequests", "faults"},
 	{"stops", "./tests/faults", "TestRandomStops", "faults"},
 	{"late", "./tests/faults", "TestRandomLateNodes", "faults"},
+	{"containment", "./tests/faults", "TestContainment", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},
 	{"expect", "./tests/operator", "TestSameConfiguration", "operator"},
 	{"memory", "./tests/repeat/testdata/memory", "TestMemory", "memory"},

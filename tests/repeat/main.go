@@ -2,11 +2,14 @@
 // the repository.
 //
 //	go run ./tests/repeat faults:1-100 shards:1-20 requests:1-5 stops:1-20 late:1-20 operator:1-100
+//	go run ./tests/repeat containment:1-3000 expect:1-100
 //	go run ./tests/repeat -v faults:7          # one seed, with all logs
 //	go run ./tests/repeat -twice operator:1-5  # fails unless both runs have the same hash
 //	go run ./tests/repeat -twice memory:1      # tests the patches themselves
 //
-// It builds the tests with a patched copy of Go's standard library. There the seed chooses the next
+// A batch fails if a seed breaks a promise, or if too many seeds have a counted miss; see limits.go.
+//
+// Repeat builds the tests with a patched copy of Go's standard library. There the seed chooses the next
 // goroutine, the case of a select, the order of timers and maps, and all random numbers, even those
 // of crypto/rand. Each seed has a process, an environment and a directory of its own. Its hash
 // covers all logs, and the time of each scheduling decision.

@@ -62,9 +62,9 @@ func TestHashCoversLogAndSchedule(t *testing.T) {
 }
 
 func TestReport(t *testing.T) {
-	const exempt = "a_test.go:1: exemption \"slow\": late\n"
+	const lines = "a_test.go:1: counted \"slow\": late\na_test.go:2: covered \"a node is paused\"\n"
 	results := make(chan result, 2)
-	results <- result{seed: 1, output: exempt + exempt}
+	results <- result{seed: 1, output: lines + lines}
 	results <- result{seed: 2, output: "time=0 level=INFO msg=noise\nb_test.go:1: two holders\n", err: errors.New("exit status 1")}
 	close(results)
 
@@ -75,11 +75,41 @@ func TestReport(t *testing.T) {
 	for text, want := range map[string]bool{
 		"two holders": true,
 		"--- FAIL: go run ./tests/repeat -v -mutation bug faults:2\n": true,
-		`1 of 2 seeds used the exemption "slow"`:                      true,
+		"covered 2 faults in which a node is paused":                  true,
+		"faults: slow: 1 of 2 seeds":                                  true,
 		"noise":                                                       false,
 	} {
 		if strings.Contains(out.String(), text) != want {
 			t.Errorf("%q is in the output: %v, want %v\n%s", text, !want, want, &out)
+		}
+	}
+}
+
+func TestCountAboveLimitFails(t *testing.T) {
+	for _, hits := range []int{unseenLimit, unseenLimit + 1} {
+		results := make(chan result, recordedSeeds)
+		for range hits {
+			results <- result{output: `a_test.go:1: counted "new": late`}
+		}
+		for range recordedSeeds - hits {
+			results <- result{}
+		}
+		close(results)
+
+		err := (&runner{out: new(strings.Builder)}).report(batch{suite: suites[0]}, results)
+		if (err != nil) != (hits > unseenLimit) {
+			t.Errorf("%d seeds: error %v", hits, err)
+		}
+	}
+}
+
+func TestLimitsFollowSizeOfBatch(t *testing.T) {
+	for suite, misses := range limits {
+		for miss, recorded := range misses {
+			of := func(seeds int) int { return limitOf(suite, miss, seeds) }
+			if of(1) != 1 || 2*of(100) <= recorded || of(100) >= recorded || of(200) != recorded || of(1000) != 5*recorded {
+				t.Errorf("%s, %s: the limits for 1, 100, 200 and 1000 seeds are %d, %d, %d and %d", suite, miss, of(1), of(100), of(200), of(1000))
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -12,14 +13,20 @@ import (
 // excerptLines is how much of its output a failed seed shows without -v.
 const excerptLines = 150
 
-// exemptionLine matches the line that a test logs when it excuses a failed check.
-var exemptionLine = regexp.MustCompile(`: exemption "(.*?)"`)
+var (
+	// countedLine matches the line that a test logs for harm outside the promises.
+	countedLine = regexp.MustCompile(`: counted "(.*?)"`)
+	// coveredLine matches the one for a fault to which Containment applies.
+	coveredLine = regexp.MustCompile(`: covered "(.*?)"`)
+)
 
-// report prints the results of a batch as they arrive, and a summary. It fails if a seed has.
-func (r *runner) report(b batch, results <-chan result) error {
+// report prints the results of a batch as they arrive, and a summary. It fails if a seed has, or if a
+// count is above its limit.
+func (r *runner) report(b batch, results <-chan result) (err error) {
 	var seeds, failed int
 	var took time.Duration
-	exempted := make(map[string]int) // seeds by exemption
+	counted := make(map[string][]uint64) // seeds by check
+	covered := make(map[string]int)      // by kind of fault
 
 	for res := range results {
 		r.print(b.suite, res)
@@ -28,19 +35,32 @@ func (r *runner) report(b batch, results <-chan result) error {
 		if res.err != nil {
 			failed++
 		}
-		for _, name := range exemptions(res.output) {
-			exempted[name]++
+		for _, check := range slices.Compact(names(countedLine, res.output)) {
+			counted[check] = append(counted[check], res.seed)
+		}
+		for _, fault := range names(coveredLine, res.output) {
+			covered[fault]++
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(exempted)) {
-		fmt.Fprintf(r.out, "--- %s: %d of %d seeds used the exemption %q\n", b.name, exempted[name], seeds, name)
+	for _, fault := range slices.Sorted(maps.Keys(covered)) {
+		fmt.Fprintf(r.out, "--- %s: Containment has covered %d faults in which %s\n", b.name, covered[fault], fault)
 	}
+	for _, check := range slices.Sorted(maps.Keys(counted)) {
+		hits, limit := counted[check], limitOf(b.name, check, seeds)
+		line := fmt.Sprintf("%s: %s: %d of %d seeds, limit %d", b.name, check, len(hits), seeds, limit)
+		if fmt.Fprintln(r.out, "---", line); len(hits) > limit {
+			err = errors.Join(err, fmt.Errorf("%s; the seeds are %v", line, hits))
+		}
+	}
+
 	if failed > 0 {
-		return fmt.Errorf("%s: %d of %d seeds failed", b.name, failed, seeds)
+		err = errors.Join(err, fmt.Errorf("%s: %d of %d seeds failed", b.name, failed, seeds))
 	}
-	fmt.Fprintf(r.out, "ok  \t%s\t%d seeds\t%.1fs of CPU\n", b.test, seeds, took.Seconds())
-	return nil
+	if err == nil {
+		fmt.Fprintf(r.out, "ok  \t%s\t%d seeds\t%.1fs of CPU\n", b.test, seeds, took.Seconds())
+	}
+	return err
 }
 
 func (r *runner) print(s suite, res result) {
@@ -64,11 +84,11 @@ func excerpt(output string) string {
 	return strings.Join(lines[:min(len(lines), excerptLines)], "")
 }
 
-// exemptions returns the names of the exemptions in the output, each once.
-func exemptions(output string) (names []string) {
-	for _, match := range exemptionLine.FindAllStringSubmatch(output, -1) {
-		names = append(names, match[1])
+// names returns the name in each matching line of the output, sorted.
+func names(line *regexp.Regexp, output string) (found []string) {
+	for _, match := range line.FindAllStringSubmatch(output, -1) {
+		found = append(found, match[1])
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	slices.Sort(found)
+	return found
 }

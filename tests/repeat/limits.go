@@ -1,0 +1,47 @@
+package main
+
+import (
+	"math"
+	"sort"
+)
+
+// recordedSeeds is the size of the batch for which the limits are recorded.
+const recordedSeeds = 200
+
+// falseAlarm is how often an unchanged product may exceed one limit. There are 50 counts, so it passes
+// all of them in 99 of 100 runs.
+const falseAlarm = 0.01 / 50
+
+// limits says how many of recordedSeeds may have each miss of tests/faults, by suite. Limits may fall,
+// and never rise. Each follows from the count in docs/performance.md, "Counted harm": another batch
+// exceeds it with the probability falseAlarm (beta-binomial distribution with Jeffreys' prior).
+var limits = map[string]map[string]int{}
+
+// unseenLimit is the limit of a miss that no measured seed has had.
+const unseenLimit = 9
+
+// limitOf returns how many seeds of a batch may have a miss.
+func limitOf(suite, miss string, seeds int) int {
+	limit, ok := limits[suite][miss]
+	if !ok {
+		limit = unseenLimit
+	}
+	if seeds >= recordedSeeds {
+		return (limit*seeds + recordedSeeds - 1) / recordedSeeds
+	}
+
+	// A small batch varies more. It must pass at the highest rate that the recorded limit lets pass.
+	const steps = 10_000
+	rate := float64(sort.Search(steps, func(i int) bool { return exceeds(limit, recordedSeeds, float64(i+1)/steps) > falseAlarm })) / steps
+	return sort.Search(seeds, func(most int) bool { return exceeds(most, seeds, rate) <= falseAlarm })
+}
+
+// exceeds returns the probability that more than limit seeds have a miss with this rate.
+func exceeds(limit, seeds int, rate float64) float64 {
+	more, choices := 1.0, 1.0
+	for k := range limit + 1 {
+		more -= choices * math.Pow(rate, float64(k)) * math.Pow(1-rate, float64(seeds-k))
+		choices *= float64(seeds-k) / float64(k+1)
+	}
+	return more
+}
