@@ -27,8 +27,7 @@ var publicModules = []string{".", "provider", "openstack"}
 
 // hasLibzmq reports whether transport/zmq can be compiled on this machine.
 var hasLibzmq = sync.OnceValue(func() bool {
-	cgo, _ := exec.Command("go", "env", "CGO_ENABLED").Output()
-	return strings.TrimSpace(string(cgo)) == "1" && exec.Command("pkg-config", "--exists", "libzmq").Run() == nil
+	return exec.Command("pkg-config", "--exists", "libzmq").Run() == nil
 })
 
 // sourcePackages returns the packages of the public modules, without examples and tests.
@@ -48,12 +47,15 @@ var loadSource = sync.OnceValues(func() ([]*packages.Package, error) {
 			continue // an early release
 		}
 
+		// From source: export data would take a further build.
+		config := &packages.Config{Dir: filepath.Join(*source, dir), Mode: packages.LoadAllSyntax}
 		patterns := []string{"./..."}
 		if dir == "." && hasLibzmq() {
+			config.Env = append(os.Environ(), "CGO_ENABLED=1")
 			patterns = append(patterns, "./transport/zmq") // go.mod excludes it from "./..."
 		}
 
-		loaded, err := packages.Load(&packages.Config{Dir: filepath.Join(*source, dir), Mode: packages.LoadSyntax}, patterns...)
+		loaded, err := packages.Load(config, patterns...)
 		if err != nil {
 			return nil, err
 		}
