@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261230134952-3cef307ef92d
+	github.com/kith-go/kith v0.0.0-20270101052449-143fa573592e
 	google.golang.org/grpc v1.83.2
 )
 
