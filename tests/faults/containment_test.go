@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
@@ -20,6 +21,9 @@ const (
 	formedTime = 5 * time.Second  // since all nodes of a new cluster were ready
 	settleTime = 30 * time.Second // since it has recovered
 )
+
+// longestTimelyTTL is how far the sessions of timely nodes may stretch.
+const longestTimelyTTL = 20 * time.Second
 
 // nodeFault is a way in which a whole node fails.
 type nodeFault struct {
@@ -137,6 +141,7 @@ func (o outage) endure(t *testing.T, c *kithtest.Cluster, b *budget, calm time.D
 
 	due := time.Now().Add(calm + o.phase)
 	harm, held := watchHarm(t, c), sim.MustAcquire(t, victim, "outage")
+	session := sim.NoError(victim.Sys().Session(t.Context()))
 	stop := func() {}
 	if !o.idle {
 		time.Sleep(time.Until(due) - 5*time.Second)
@@ -145,12 +150,11 @@ func (o outage) endure(t *testing.T, c *kithtest.Cluster, b *budget, calm time.D
 	time.Sleep(time.Until(due))
 
 	status := victim.Status().Consensus
-	ttl := max(status.StretchedTTL, kith.DefaultSessionTTL)
-	t.Logf("%s: %s (%s) %s; TTL %v, idle: %v", time.Now().Format(time.StampMilli), o.node, status.State, o.name, ttl, o.idle)
+	t.Logf("%s: %s (%s) %s; idle: %v", time.Now().Format(time.StampMilli), o.node, status.State, o.name, o.idle)
 	o.apply(c, o.node)
 
 	var checks sync.WaitGroup
-	checks.Go(func() { o.checkTakeover(t, b, held, others[0], ttl) })
+	checks.Go(func() { o.checkTakeover(t, b, held, others[0], session.ID) })
 	checks.Go(func() { strict.checkWrites(t, others, within(recoveryTime)) })
 	time.Sleep(recoveryTime)
 	if !status.Observer { // one that has gone is forgotten
@@ -174,14 +178,18 @@ func (o outage) endure(t *testing.T, c *kithtest.Cluster, b *budget, calm time.D
 
 // checkTakeover waits for the lock of a node that has just failed. It fails the test if that takes
 // longer than the TTL and a few writes, from the node's last renewal or from the last election.
-func (o outage) checkTakeover(t *testing.T, b *budget, held *lock.Held, waiter *kith.Node, ttl time.Duration) {
+func (o outage) checkTakeover(t *testing.T, b *budget, held *lock.Held, waiter *kith.Node, session uint64) {
 	ctx, cancel := context.WithTimeout(t.Context(), deadTime)
-	from := time.Now().Add(o.renews)
+	from, ttl := time.Now().Add(o.renews), kith.DefaultSessionTTL
 
 	const interval = 250 * time.Millisecond
 	var sampler sync.WaitGroup
 	sampler.Go(func() {
 		for term := sim.Term(waiter); wakeup.Sleep(ctx, interval); {
+			_ = waiter.Sys().View(func(m *state.Machine) { // it can stretch just as the node fails
+				s, _ := m.Session(session)
+				ttl = max(ttl, time.Duration(s.TTL)*time.Millisecond)
+			})
 			if s := waiter.Status().Consensus; s.Term > term && s.Leader != "" {
 				term, from = s.Term, time.Now().Add(max(0, time.Until(from)))
 			}
@@ -200,11 +208,15 @@ func (o outage) checkTakeover(t *testing.T, b *budget, held *lock.Held, waiter *
 		t.Errorf("Safety: %s and %s hold the lock", o.node, waiter.Name())
 	}
 
+	if ttl > longestTimelyTTL {
+		t.Errorf("the session has stretched to %v", ttl)
+	}
+
 	// The leader adds 1 % to the TTL, and its clock may be slow by as much. It commits the first entry of
 	// its term before the TTL, and the end of the session after it. Each may wait for another write.
 	limit := ttl + ttl/50 + interval + 2*(2*b.write()+lateWriteHops*b.late)
 	took := time.Since(from)
-	if t.Log("the takeover has taken the TTL and", took-ttl); took > limit {
-		t.Errorf("the lock has passed on after %v, want at most %v", took, limit)
+	if t.Log("the takeover has taken", took, "with a TTL of", ttl); took > limit {
+		t.Errorf("want at most %v", limit)
 	}
 }
