@@ -147,7 +147,7 @@ func TestFilesOfOtherUsersRefused(t *testing.T) {
 	if left, err := os.ReadDir(data); err != nil || len(left) > 0 {
 		t.Errorf("the refused directory contains %v, %v", left, err)
 	}
-	if err := errors.Join(os.Remove(path), syscall.Mkfifo(path, 0o600)); err != nil {
+	if err := errors.Join(os.Remove(path), exec.Command("mkfifo", "-m", "600", path).Run()); err != nil {
 		t.Fatal(err)
 	}
 	refused("a named pipe", kith.Config{}, nil)

@@ -33,14 +33,16 @@ func main() {
 func check(system, dir string) error {
 	goos, goarch, _ := strings.Cut(system, "/")
 	patterns := []string{"./..."}
-	if _, err := os.Stat(filepath.Join(dir, ignored)); err == nil {
+	_, err := os.Stat(filepath.Join(dir, ignored))
+	isRoot := err == nil
+	if isRoot {
 		patterns = append(patterns, ignored)
 	}
 
 	loaded, err := packages.Load(&packages.Config{
 		Mode:  packages.LoadAllSyntax, // from source: export data would need the compiler
 		Dir:   dir,
-		Tests: goos == "linux", // many tests need Linux
+		Tests: goos == "linux" || isRoot, // "make test" runs those of the root module on each system
 		Env:   append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0"),
 	}, patterns...)
 	if err != nil {
