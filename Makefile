@@ -1,4 +1,5 @@
 # Start with "make demo" and "make test", which need only Go. Run "make check" before you commit.
+# "make help" lists the targets that have a comment with "##".
 # Targets that need more name the Debian packages that are missing, and then install them.
 
 GO       ?= go
@@ -21,27 +22,34 @@ KEEP     := -artifacts -outputdir bin
 HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG)
 
+# These targets share one build, which needs no C compiler. The race detector has a second one.
+SHARED := demo test test-all test-race test-demo test-previous test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
+	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
+$(SHARED): export CGO_ENABLED = 0
+$(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
+
 # The compiler and the simulations allocate much and keep little. With fewer collections they need
 # about a quarter less time. Benchmarks keep the default.
-demo test test-all test-install test-newest test-previous test-redis compat mixed faults mutations seeds soak lint typecheck build-all: export GOGC = 400
+$(SHARED) test-install test-newest soak build-all: export GOGC = 400
 
 # See internal/testutil/long. "make test" overrides this with -short.
 export LONG_TESTS = 1
 
-# The first two targets that people run share one build, which needs no C compiler.
-QUICK = CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false -ldflags=-w $$($(GO) env GOFLAGS)"
-
 .PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet bench-shard bench-memory fuzz generate tools clean
 
 # bin/kith is linked statically, so that it runs in an empty container.
-build:
+build: ## build bin/kith
 	@mkdir -p bin
 	CGO_ENABLED=0 $(GO) build -o bin/kith ./cmd/kith
+
+.PHONY: help
+help:
+	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / { printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
 # The files of a release, in dist: archives, Debian packages, an OCI image and checksums.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 .PHONY: dist
-dist:
+dist: ## build the files of a release
 	@{ command -v zip && [ -d /usr/share/ca-certificates/mozilla ]; } >/dev/null || ./.ci/install zip ca-certificates || \
 		{ echo "zip or ca-certificates is missing and could not be installed"; exit 1; }
 	rm -rf dist
@@ -51,63 +59,84 @@ dist:
 # branch already; see "Modules" in CONTRIBUTING.md.
 PIN ?= main
 .PHONY: pin
-pin:
+pin: ## make the nested modules require main, or PIN=commit
 	commit=$$(git rev-parse --verify "$(PIN)^{commit}") && export commit && GOWORK=off .ci/from-clone sh -c \
 		'for m in $(PINNED); do $(GO) -C $$m get github.com/kith-go/kith@$$commit && $(GO) -C $$m mod tidy || exit 1; done'
 
+# The last step of a release: the pins have its code, and the go command installs the modules.
+.PHONY: check-pins
+check-pins: ## check that the nested modules install this release
+	.ci/check-pins "$(PIN)" $(PINNED)
+	$(RUN) in . ./tests/install -timeout 60m -run '^TestGoCommand$$'
+
 # Kills, restarts, adds, removes and replaces replicas of a small program on this machine; see examples/demo.
-demo:
+demo: ## kill, restart and replace replicas on this machine; needs only Go
 	@mkdir -p bin
-	$(QUICK) $(GO) build -o bin/demo ./examples/demo
+	$(GO) build -o bin/demo ./examples/demo
 	bin/demo
 
-# The short tests, some of them with real processes. Ends by naming what it has left out.
+# The short tests, some of them with real processes.
 # "GOFLAGS=-count=1 make test" ignores cached results.
 test: PACKAGES = ./...
-test:
-	$(QUICK) $(RUN) -modules "$(MODULES)" quick $(PACKAGES)
+test: ## run the short tests; needs only Go; PACKAGES=./kv selects
+	$(RUN) quick $(PACKAGES)
 
-# All tests of all modules, with the race detector. EXCEPT=DIR,DIR leaves out packages or modules,
-# PACKAGES= the root module, and MODULES= the others.
-test-all: tools hosts-tools
+# All tests of all modules, the short ones with the race detector. EXCEPT=DIR,DIR leaves out packages or
+# modules, PACKAGES= the root module, and MODULES= the others.
+test-all: tools hosts-tools ## run all tests of all modules
 	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
 
-# What is too slow for .ci/run, and rarely changes. Takes hours, and needs root and micromamba.
-# Each step is a target. A failed one does not stop the others.
-RELEASE_STEPS := mutations models test-demo test-install test-kubernetes test-windows test-openstack \
-	compat mixed test-previous test-newest build-all test-bench fresh-seeds
-.PHONY: release-check
-release-check:
-	@echo "The steps, each of which can run alone:" && printf '  make %s\n' $(RELEASE_STEPS)
-	@CI=true .ci/steps $(RELEASE_STEPS)
+# The long tests of the root module with the race detector, except the simulations.
+.PHONY: test-race
+test-race: tools hosts-tools ## run the long tests with the race detector
+	$(RUN) -race -except internal/mutation,tests/install,examples/demo all $(PACKAGES)
+
+# The demo, the short tests and a few seeds with the newest release of Go.
+.PHONY: test-newest-go
+test-newest-go: ## test with the newest Go
+	GOTOOLCHAIN=go1.27.5 $(MAKE) demo test seeds FROM=101 SEEDS=5
+
+.PHONY: ci release-check
+ci: ## run all checks of CI
+	.ci/run
+
+# Needs root and micromamba. A second call on the same commit skips the steps that have passed.
+release-check: ## run the slow checks before a release; resumes
+	@.ci/release
+
+# Asks Go's database of vulnerabilities about the modules that users install.
+.PHONY: vulncheck
+vulncheck: ## look for known vulnerabilities
+	GOBIN="$(CURDIR)/bin" $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.10.0
+	status=0; for m in . $(PINNED); do bin/govulncheck -C $$m ./... || status=1; done; exit $$status
 
 # Checks that a test catches each deliberate bug.
 .PHONY: mutations
-mutations:
+mutations: ## check that each deliberate bug is caught
 	$(RUN) in . ./internal/mutation -timeout 60m
 
 # The demo with the race detector, and with faults that it must notice.
 .PHONY: test-demo
-test-demo:
-	$(RUN) all ./examples/demo
+test-demo: ## test the demo
+	$(RUN) -race all ./examples/demo
 
 # Installs kith with the go command, from the archives and as a Debian package.
 .PHONY: test-install
-test-install: tools
+test-install: tools ## test go install, the archives and the Debian package
 	$(RUN) in . ./tests/install -timeout 60m
 
 # Replicas, the command, and the short tests of storage, files and kithtest, under Wine.
 .PHONY: test-windows
-test-windows:
+test-windows: ## test under Wine
 	tests/windows/run
 
 # The tests of the benchmarks, which run each of them briefly.
 .PHONY: test-bench
-test-bench: tools
+test-bench: tools ## run each benchmark briefly
 	$(RUN) in bench ./... -p 1 -timeout 60m
 
 # Checks that the benchmarks compile, and the modules for other systems.
-build-all: tools typecheck
+build-all: tools typecheck ## compile the benchmarks, and type-check for other systems
 	cd bench && $(GO) vet ./... && $(GO) test -count=1 ./performance ./harness
 
 .PHONY: typecheck
@@ -120,7 +149,7 @@ typecheck:
 MINUTES ?= 5
 SEED    ?= 1
 hosts: SEEDS = 1
-hosts: tools hosts-tools
+hosts: tools hosts-tools ## inject faults into real hosts in namespaces; MINUTES=5 SEED=1
 	@mkdir -p bin/testdata
 	@# time.Now adds time.Skew, so that the clocks of hosts can be wrong.
 	@sed '/^func Now()/,/^}/s/^\tsec, nsec, mono := .*/&\n\tsec += Skew/; s/^func Now()/var Skew int64\n\n&/' \
@@ -133,29 +162,37 @@ hosts: tools hosts-tools
 # Checks the API, commands, routes, JSON fields and stored data against the baselines of each
 # release in testdata, and runs ordinary programs on the releases and on this source. "make test-all"
 # includes it.
-compat: tools
+compat: tools ## compare API, stored data and ordinary programs with the releases
 	$(RUN) in tests/compat ./... -timeout 20m $(ARGS)
 
 # The commit of the latest release, and its version.
-REV     ?= 5443d264
-RELEASE ?= 0.7.0
+LATEST  := 143fa573
+REV     ?= $(LATEST)
+RELEASE ?= 0.8.0
 
-# The first release with rolling upgrades, 0.3.0.
+# The first release with rolling upgrades, 0.3.0, and those between it and the latest.
 OLDEST  := 97a0b79
+BETWEEN := 62dfee4 9760a068 e499a810 5443d264
+
+# "make compat" without the builds of releases before the latest.
+.PHONY: compat-latest
+compat-latest: tools
+	$(RUN) in tests/compat ./... -timeout 30m -skip 'TestExamplesOfListedRelease|TestOldAndNewNodes|TestNoSecondClusterBesideOldNode' \
+		-programs.releases $(LATEST)
 
 .PHONY: latest-release
 latest-release:
-	@echo $(REV)
+	@echo $(LATEST)
 
 # Runs the tests that the commit REV has for the public packages with this source; see
 # testdata/README.md. ARGS='-run TestPrevious/shard' selects a package.
 .PHONY: test-previous
 test-previous: HANG = 40m
-test-previous: tools
+test-previous: tools ## run the latest release's tests with this source
 	$(RUN) in tests/compat . -timeout 90m -run '^TestPrevious$$' -previous.tests=$(REV) $(ARGS)
 
 # Writes the baselines of the commit REV to testdata/RELEASE; see testdata/README.md.
-baseline: tools
+baseline: tools ## record a release; REV=commit RELEASE=version
 	@mkdir -p testdata/$(RELEASE)
 	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && \
 		git archive -o "$$source/source.tar" "$(REV)" && tar -xf "$$source/source.tar" -C "$$source" && \
@@ -165,10 +202,10 @@ baseline: tools
 			-source "$$source" -record "$(CURDIR)/testdata/$(RELEASE)"
 
 # Upgrades a cluster of each commit in REV node by node, and downgrades it again, under load. By
-# default these are the releases from 0.3.0 to 0.7.0. "make -j2 mixed" runs both kinds at once.
+# default these are the latest release and the oldest. "make -j2 mixed" runs both kinds at once.
 .PHONY: mixed-nodes mixed-fleets
-mixed: mixed-nodes mixed-fleets
-mixed-nodes mixed-fleets: REV = 5443d264 e499a810 9760a068 62dfee4 $(OLDEST)
+mixed: mixed-nodes mixed-fleets ## upgrade and downgrade clusters under load; REV=commit
+mixed-nodes mixed-fleets: REV = $(LATEST) $(OLDEST)
 mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' -e2e.previous
 mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixedFleet$$' -previous
 mixed-nodes mixed-fleets:
@@ -178,25 +215,25 @@ mixed-nodes mixed-fleets:
 
 # Tests the module openstack with Keystone, Swift, Neutron, Nova, Glance and Cinder. Needs root the
 # first time.
-test-openstack:
+test-openstack: ## test with real OpenStack services
 	TOKEN_LIFETIME=30 .ci/openstack sh -c 'cd openstack && $(GO) test -p 1 -count=1 -v -timeout 20m -run "$(OPENSTACK_TESTS)" . ./cluster -real'
 
 # The tests of gateway/redis with Redis 6.2 and 8, if micromamba can install them; "make test-all"
 # uses Debian's version. Leaves out the long tests, which kill gateways or wait for replies to expire.
-test-redis:
+test-redis: ## test the gateway with Redis 6.2 and 8
 	.ci/redis $(GO) test -count=1 -vet=off -parallel 4 -timeout 10m -skip '$(LONG_REDIS_TESTS)' ./gateway/redis
 
 # Runs the Helm chart on real kubelets, inside namespaces; see docs/kubernetes.md. Needs root and
 # micromamba. IMAGE=ARCHIVE uses that image instead of making one; ARGS='-steps zone' runs one step.
 .PHONY: test-kubernetes manifests helm
-test-kubernetes: helm hosts-tools
+test-kubernetes: helm hosts-tools ## test the chart on real kubelets
 	tests/kubernetes/install-programs bin/kubernetes
 	$(if $(IMAGE),,$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH))
 	$(GO) test -v -count=1 -timeout 60m -run '^TestKubernetes$$' ./tests/kubernetes \
 		-image $(abspath $(or $(IMAGE),dist/kith_*_oci.tar)) $(ARGS)
 
 # Generates the plain manifests from the chart, and copies the alert rules into it.
-manifests: helm
+manifests: helm ## regenerate the manifests after a change of the chart or the alerts
 	$(GO) test -count=1 -run '^TestGeneratedFiles$$' ./tests/kubernetes -update
 
 helm:
@@ -206,7 +243,7 @@ helm:
 # The modules require the oldest sound versions of their dependencies; see docs/imports.md. This runs
 # the short tests, and all of the Redis gateway and of gossip, with the newest, in a copy of the source.
 .PHONY: test-newest
-test-newest: tools
+test-newest: tools ## test with the newest dependencies
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
 		git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x -C "$$dir" && cd "$$dir" && \
 		for m in $(PINNED); do $(GO) -C $$m mod edit -replace "github.com/kith-go/kith=$$dir" || exit 1; done && \
@@ -217,7 +254,7 @@ test-newest: tools
 # Prints MODULE@latest for each direct dependency of the module in the current directory.
 DEPENDENCIES = awk '$$NF ~ /^v[0-9]/ && !/kith-go/ { print $$(NF-1) "@latest" }' go.mod
 
-check: lint test
+check: lint test ## lint and test; run it before you commit
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: the seeds
 # that follow those of "make test-all". They repeat exactly, which the first ones check. Two more
@@ -225,33 +262,36 @@ check: lint test
 REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
 LAST_SEED ?= 100
 .PHONY: faults-twice faults-once faults-race
-faults: tools faults-twice faults-once faults-race
+faults: tools faults-twice faults-once faults-race ## run CI's seeds of the random tests
 faults-twice:
-	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
+	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 containment:9 operator:9-12
 faults-once:
-	$(REPEAT) faults:11-$(LAST_SEED) shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-$(LAST_SEED)
+	$(REPEAT) faults:11-$(LAST_SEED) shards:11-30 requests:4-8 stops:6-20 late:6-30 containment:10-$(LAST_SEED) operator:13-$(LAST_SEED)
 faults-race:
 	@mkdir -p bin
-	$(RUN) in . $(KEEP) -timeout 55m ./tests/faults -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
+	$(GO) run -exec "env CGO_ENABLED=1" ./tests/run -hang $(HANG) in . $(KEEP) -timeout 55m ./tests/faults -race \
+		-run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
 .PHONY: models
-models: tools
+models: tools ## check the protocols with Spin
 	$(GO) test -count=1 -v -vet=off -timeout 55m ./tests/models -models
 
-# SEEDS seeds of each random test. A failed one prints the command that repeats it.
+# SEEDS seeds of each random test in SUITES. A failed one prints the command that repeats it.
+SUITES ?= faults shards requests stops late containment operator expect
 .PHONY: seeds fresh-seeds
-seeds:
+seeds: ## run other seeds; FROM=500 SEEDS=20 SUITES=late
 	@mkdir -p bin
-	all=$(FROM)-$$(($(FROM) + $(SEEDS) - 1)) quarter=$(FROM)-$$(($(FROM) + ($(SEEDS) - 1) / 4)) && \
-		$(REPEAT) faults:$$all shards:$$all requests:$$quarter stops:$$all late:$$all operator:$$all expect:$$all
+	$(REPEAT) $(addsuffix :$(FROM)-$$(($(FROM) + $(SEEDS) - 1)),$(SUITES))
 
 # Seeds that no earlier run has had.
-fresh-seeds:
-	$(MAKE) seeds FROM=$$(date +%s)
+fresh-seeds: SEEDS = 200
+fresh-seeds: ## run 200 new seeds of each random test
+	$(MAKE) seeds FROM=$$(date +%s) SEEDS=$(SEEDS)
 
-# Takes an hour or two.
-soak: tools seeds
+# What is too slow for a release. Takes several hours.
+soak: tools seeds ## run many seeds, and mixed clusters of all other releases, for hours
+	$(MAKE) mixed REV="$(BETWEEN)"
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -run TestNothingPilesUp -piles.time 168h
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50
@@ -265,10 +305,10 @@ soak: tools seeds
 # "make -k lint" continues after a failed part. With RACE=-race, vet and staticcheck reuse the
 # packages that "make test-all" has compiled.
 .PHONY: gofmt vet staticcheck tidy rules
-lint: gofmt vet staticcheck tidy rules
+lint: gofmt vet staticcheck tidy rules ## run gofmt, vet, staticcheck, go mod tidy and the house rules
 
 # Runs the command $(1) with the packages of each module, also after it has failed for one.
-analyze = export GOFLAGS="$$($(GO) env GOFLAGS) $(RACE)"; $(1) -tags=$(LIBZMQ) $(PACKAGES); status=$$?; \
+analyze = export CGO_ENABLED= GOFLAGS="$$($(GO) env GOFLAGS) $(RACE)"; $(1) -tags=$(LIBZMQ) $(PACKAGES); status=$$?; \
 	for m in $(MODULES) internal/tools; do (cd $$m && $(1) ./...) || status=1; done; exit $$status
 
 gofmt:
@@ -276,7 +316,7 @@ gofmt:
 
 vet:
 	$(call analyze,$(GO) vet)
-	CGO_ENABLED=0 $(GO) vet -trimpath ./transport/zmq
+	$(GO) vet ./transport/zmq
 
 staticcheck:
 	$(GO) -C internal/tools build -o "$(CURDIR)/bin/staticcheck" honnef.co/go/tools/cmd/staticcheck
@@ -292,7 +332,7 @@ rules:
 	$(GO) test -count=1 -vet=off ./internal/rules
 
 # Benchmarks; docs/performance.md explains the results.
-bench: tools
+bench: tools ## run the small benchmarks; bench/README.md has bench-kv and the others
 	CGO_ENABLED=0 $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 60m ./peers ./kithtest/memnet . ./membership
 	$(GO) test -v -run 'TestIdleCostDoesNotGrow|TestMemoryIsFlatUnderChurn' ./membership -args -big
 	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big -quiet 1h -settle 1m
@@ -301,7 +341,7 @@ bench: tools
 # Runs all benchmarks, in under an hour, and rewrites the figures of docs/performance.md and
 # README.md. ARGS=kv repeats one suite; see bench/performance.
 .PHONY: performance
-performance: tools
+performance: tools ## run all benchmarks, and rewrite the published figures
 	@{ [ -e /usr/share/java/zookeeper.jar ] && /usr/bin/python3 -c 'import celery, redis'; } 2>/dev/null || \
 		./.ci/install zookeeper python3-celery python3-redis || \
 		echo "ZooKeeper and Celery could not be installed: the suites lock and call will be incomplete"
@@ -309,7 +349,7 @@ performance: tools
 
 # Takes the README's picture of the status page, with Chromium.
 .PHONY: picture
-picture: tools
+picture: tools ## take the README's picture of the status page
 	$(GO) -C tests/web test -count=1 -v -run '^TestPicture$$' . -picture "$(CURDIR)/docs/status-page.png"
 
 # Compares keys with dragonboat, hashicorp/raft, etcd and NATS JetStream, on this machine's disk, in half an hour.
@@ -370,7 +410,7 @@ bench-growth:
 	cd bench/growth && CGO_ENABLED=0 $(GO) test -timeout 30m -run '^TestGrowth$$' -full $(ARGS)
 
 # Runs each fuzz target for FUZZTIME.
-fuzz: tools
+fuzz: tools ## run each fuzz target; FUZZTIME=1m
 	@for pkg in $$($(GO) list $(PACKAGES)); do \
 		for target in $$($(GO) test -list '^Fuzz' $$pkg | grep ^Fuzz); do \
 			echo "$$pkg $$target"; \
@@ -379,7 +419,7 @@ fuzz: tools
 	done
 
 # Generates Go code from internal/raft/state/statepb/state.proto.
-generate:
+generate: ## regenerate code after a change of state.proto
 	@command -v protoc >/dev/null 2>&1 || ./.ci/install protobuf-compiler || \
 		{ echo "protoc is missing and could not be installed; see internal/raft/state/statepb/doc.go"; exit 1; }
 	$(GO) generate ./internal/raft/state/statepb
@@ -393,5 +433,5 @@ hosts-tools:
 	@[ "$$(id -u)" != 0 ] || { command -v ip && command -v nft && command -v mkfs.ext4; } >/dev/null 2>&1 || \
 		./.ci/install iproute2 nftables e2fsprogs || echo "nftables could not be installed: skipping TestHosts"
 
-clean:
+clean: ## delete bin and dist
 	rm -rf bin dist

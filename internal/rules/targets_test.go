@@ -62,7 +62,7 @@ func moduleOf(file string) string {
 func TestEachTargetIsStep(t *testing.T) {
 	steps := slices.Concat(
 		wordsIn(t, ".ci/run", `^[^#\n]*\bsteps (.*)`),
-		wordsIn(t, "Makefile", `^RELEASE_STEPS := (.*)`),
+		wordsIn(t, ".ci/release", `^[^#\n]*\bsteps (.*)`),
 	)
 
 	targets := wordsIn(t, "Makefile", `^(test[\w-]*):`)
@@ -71,7 +71,7 @@ func TestEachTargetIsStep(t *testing.T) {
 	}
 	for _, target := range targets {
 		if !slices.Contains(steps, target) {
-			t.Errorf("neither .ci/run nor RELEASE_STEPS has the target %s", target)
+			t.Errorf("neither .ci/run nor .ci/release has the target %s", target)
 		}
 	}
 }

@@ -33,6 +33,7 @@ type runner struct {
 	report  *report
 	modules []string      // the directories of those beside the root module
 	except  []string      // the directories of packages and modules that "all" leaves out
+	race    bool          // "all" has the race detector throughout, and leaves out the simulations
 	hang    time.Duration // the limit of [watch]
 }
 

@@ -2,7 +2,7 @@
 // from the root of the repository.
 //
 //	run quick PACKAGE...     the short tests, which need only Go; reuses earlier results
-//	run all [PACKAGE...]     all tests, also of -modules, with the race detector
+//	run all [PACKAGE...]     all tests, also of -modules; the short ones with the race detector
 //	run in DIR ARG...        go test with these arguments, in that module
 //	run watch BINARY ARG...  a test binary, until it hangs; for go test -exec
 //
@@ -21,6 +21,7 @@ import (
 func main() {
 	modules := flag.String("modules", "", "the directories of further modules, separated by spaces")
 	except := flag.String("except", "", `the directories of packages and modules that "all" leaves out, separated by commas`)
+	race := flag.Bool("race", false, `"all" uses the race detector for long tests too, and leaves out the simulations`)
 	hang := flag.Duration("hang", 10*time.Minute, "abort a package in which no test starts or ends for this long")
 	flag.Parse()
 
@@ -28,6 +29,7 @@ func main() {
 		report:  newReport(os.Stdout),
 		modules: strings.Fields(*modules),
 		except:  strings.Split(*except, ","),
+		race:    *race,
 		hang:    *hang,
 	}
 	if err := r.command(flag.Args()); err != nil {
@@ -43,7 +45,7 @@ func (r runner) command(args []string) (err error) {
 
 	switch args[0] {
 	case "quick":
-		err = r.quick(args[1:])
+		return r.quick(args[1:])
 	case "all":
 		err = r.all(args[1:])
 	case "in":

@@ -37,6 +37,7 @@ type report struct {
 	skipped map[string][]string // by reason
 	paused  map[test]bool       // parallel tests that wait for their turn
 	failed  []string            // tests, and packages that have failed without one
+	passed  int                 // tests, without their subtests
 }
 
 func newReport(out io.Writer) *report {
@@ -91,6 +92,8 @@ func (r *report) handle(e event) (isLong bool) {
 		r.print(lines)
 	case e.Action == "pass" && e.Test == "":
 		r.print(lines[max(len(lines)-1, 0):]) // "ok", the package and its time
+	case e.Action == "pass" && !strings.Contains(e.Test, "/"):
+		r.passed++
 	case e.Action == "skip" && e.Test != "":
 		isLong = r.skipTest(t, skipReason(lines))
 	case e.Action != "pass" && e.Action != "skip":
@@ -173,6 +176,10 @@ func skipReason(lines []string) string {
 // that can be thousands of lines earlier.
 func (r *report) summarize() {
 	r.printSkipped()
+	r.printFailed()
+}
+
+func (r *report) printFailed() {
 	for _, what := range r.failed {
 		fmt.Fprintln(r.out, "--- FAIL:", what)
 	}

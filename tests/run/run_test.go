@@ -58,7 +58,10 @@ func TestQuickNamesWhatItLeavesOut(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
-	expectTexts(t, output, "ok ", "make test-all", "the race detector", "the modules other", " 3 tests ")
+	expectTexts(t, output, "ok ", "make test-all", "the race detector", " passed, 0 failed, ")
+	if strings.Contains(output, "TestNeeds") {
+		t.Errorf("the summary lists skipped tests:\n%s", output)
+	}
 
 	names, _ := os.ReadFile(leftOutFile)
 	expectTexts(t, string(names), "sample TestLong\n", "sample TestLongSubtest\n", "sample TestNeeds\n")

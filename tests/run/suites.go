@@ -15,7 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/process"
 )
 
-// leftOutFile lists the long tests that the last quick run has skipped.
+// leftOutFile lists the tests that the last quick run has skipped.
 const leftOutFile = "bin/left-out.txt"
 
 // packageLimit is generous, for slow machines. [watch] finds a hang much earlier.
@@ -23,13 +23,16 @@ const packageLimit = "-timeout=40m"
 
 // slowest are the packages that start first, so that none of them runs alone at the end.
 var slowest = []string{
-	"tests/cluster", "cmd/kith", "internal/mutation", "tests/install", "tests/e2e", "httpapi",
+	"tests/cluster", "tests/faults", "cmd/kith", "internal/mutation", "tests/install", "tests/e2e", "httpapi",
 	"gateway/redis", "tests/docs", "transport/enginetest", "gateway/unixsocket",
 }
 
-// simulations are the packages whose long tests would take a quarter of an hour with the race
-// detector. Their short tests have it, and so do a few seeds of "make faults".
-var simulations = []string{"tests/cluster", "shard", "cron"}
+// simulations are the packages whose long tests never have the race detector, because they would take
+// a quarter of an hour. Their short tests have it, and so do a few seeds of "make faults".
+var simulations = []string{"tests/cluster", "tests/faults", "shard", "cron"}
+
+// withLibzmq are the packages whose tests need cgo. They share the build of the race detector.
+var withLibzmq = []string{"transport/enginetest", "transport/zmq"}
 
 // quick runs the short tests of the root module, without the race detector. A package has
 // r.hang for all of its tests.
@@ -42,20 +45,23 @@ func (r runner) quick(patterns []string) error {
 	j := job{cached: true, args: []string{"-short", fmt.Sprint("-timeout=", r.hang), parallel()}}
 	left, err := r.run(j.with(packages...))
 
-	r.report.skip(long.Reason, "the engine libzmq")
-	r.report.skip(long.Reason, "the race detector")
-	if len(r.modules) > 0 {
-		r.report.skip(long.Reason, "the modules "+strings.Join(r.modules, ", "))
-	}
-	r.report.skip(long.Reason, fmt.Sprintf("%d tests that are long or need other programs; %s names them", len(left), leftOutFile))
-	return errors.Join(err, writeLeftOut(left))
-}
-
-func writeLeftOut(tests []test) error {
 	var lines []string
-	for _, t := range tests {
+	for _, t := range left {
 		lines = append(lines, t.String()+"\n")
 	}
+	for reason, tests := range r.report.skipped {
+		for _, name := range tests {
+			lines = append(lines, name+": "+reason+"\n")
+		}
+	}
+
+	fmt.Fprintf(r.report.out, "\n%s names the skipped tests. \"make test-all\" adds the long tests, the race detector, libzmq and the other modules.\n", leftOutFile)
+	r.report.printFailed()
+	fmt.Fprintf(r.report.out, "%d passed, %d failed, %d skipped\n", r.report.passed, len(r.report.failed), len(lines))
+	return errors.Join(err, writeLeftOut(lines))
+}
+
+func writeLeftOut(lines []string) error {
 	slices.Sort(lines)
 
 	if err := os.MkdirAll(filepath.Dir(leftOutFile), 0o755); err != nil {
@@ -64,16 +70,19 @@ func writeLeftOut(tests []test) error {
 	return os.WriteFile(leftOutFile, []byte(strings.Join(lines, "")), 0o644)
 }
 
-// all runs every test of the packages and of the further modules.
+// all runs every test of the packages and of the further modules. The long tests of the packages run
+// without the race detector, unless r.race is set. The modules have it throughout, which saves a build.
 func (r runner) all(patterns []string) error {
 	packages, err := list(patterns)
 	if err != nil {
 		return err
 	}
 
-	plain := job{args: []string{packageLimit, parallel()}}
-	race := plain.with("-race")
-	if exec.Command("go", "list", "-race", "runtime/race").Run() != nil {
+	// "make test" builds without cgo. An empty value lets go look for a C compiler.
+	plain := job{env: []string{"CGO_ENABLED=0"}, args: []string{packageLimit, parallel()}}
+	race := job{env: []string{"CGO_ENABLED="}, args: plain.args}.with("-race")
+	probe := exec.Command("go", "list", "-race", "runtime/race")
+	if probe.Env = append(os.Environ(), race.env...); probe.Run() != nil {
 		r.report.skip("the race detector needs cgo: apt-get install gcc libc6-dev", "all tests ran without it")
 		race = plain
 	}
@@ -89,18 +98,22 @@ func (r runner) all(patterns []string) error {
 
 	var jobs []job
 	_, packages = partition(packages, r.except)
-	simulated, others := partition(packages, simulations)
-	if len(others) > 0 {
-		jobs = append(jobs, race.with(others...))
+	whole, split := partition(packages, withLibzmq)
+	if r.race {
+		_, whole = partition(packages, simulations)
+		split = nil
+	}
+	if len(whole) > 0 {
+		jobs = append(jobs, race.with(whole...))
 	}
 	for _, module := range r.modules {
 		if !slices.Contains(r.except, module) {
-			jobs = append(jobs, job{dir: module, args: race.args}.with("./..."))
+			jobs = append(jobs, job{dir: module, env: race.env, args: race.args}.with("./..."))
 		}
 	}
 
-	if len(simulated) > 0 {
-		err = r.shortThenLong(race.with(simulated...), plain.with(simulated...))
+	if len(split) > 0 {
+		err = r.shortThenLong(race.with(split...), plain.with(split...))
 	}
 	for _, j := range jobs {
 		_, failure := r.run(j)
@@ -111,7 +124,7 @@ func (r runner) all(patterns []string) error {
 
 // shortThenLong runs first without the long tests, and second with only those.
 func (r runner) shortThenLong(first, second job) error {
-	first.env = []string{long.Variable + "="}
+	first.env = append(slices.Clip(first.env), long.Variable+"=")
 	left, firstErr := r.run(first)
 	if len(left) == 0 {
 		return firstErr
