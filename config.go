@@ -201,7 +201,7 @@ type Config struct {
 	// SessionTTL is how long the cluster keeps the ephemeral keys, locks and group memberships of
 	// this node after its last sign of life. 0 means ten election timeouts, by default
 	// [DefaultSessionTTL]. It is at least eight of them, by default [MinSessionTTL], at least one
-	// second, and at most [MaxSessionTTL].
+	// second, and at most [MaxSessionTTL]. The time starts again when the Raft leader changes.
 	SessionTTL time.Duration
 	// LongestSessionTTL is how far this node's session stretches while the program keeps all
 	// processors busy, here or on a voter, or while links or disks are slow. The node then keeps its
