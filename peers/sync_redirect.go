@@ -51,6 +51,8 @@ func (r *redirects) check(req *http.Request, via []*http.Request) error {
 			return fmt.Errorf("refusing a redirect to another server, %s: the transport of SyncerConfig.Client may add credentials", to)
 		}
 		r.last = to
+	} else if req.URL.User == nil {
+		req.URL.User = via[len(via)-1].URL.User // net/http keeps it only for a relative Location
 	}
 
 	if r.base.CheckRedirect == nil {

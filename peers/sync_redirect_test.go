@@ -42,6 +42,7 @@ func TestSyncRedirects(t *testing.T) {
 	home, store := serve(t, homeMux.ServeHTTP), serve(t, storeMux.ServeHTTP)
 
 	homeMux.Handle("/same", redirectTo(301, "/list"))
+	homeMux.Handle("/absolute", redirectTo(302, home.URL+"/same"))
 	homeMux.HandleFunc("/list", func(w http.ResponseWriter, r *http.Request) {
 		if _, password, _ := r.BasicAuth(); r.Header.Get("X-Api-Key") != "secret" || password != "secret" {
 			w.WriteHeader(http.StatusForbidden)
@@ -75,6 +76,7 @@ func TestSyncRedirects(t *testing.T) {
 
 	for path, want := range map[string]string{
 		"/same":      "",
+		"/absolute":  "",
 		"/302":       "",
 		"/307":       "",
 		"/detour":    "",
