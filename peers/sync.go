@@ -120,6 +120,19 @@ func (e *statusError) Error() string {
 	return text
 }
 
+// withKeySource adds the source of the API key to an answer that a missing or wrong key can cause.
+// Servers answer a missing key with all kinds of statuses.
+func withKeySource(err error, apikey, source string) error {
+	switch e, ok := errors.AsType[*statusError](err); {
+	case !ok || source == "" || e.outside != "":
+	case apikey == "":
+		return fmt.Errorf("%w (if the server needs an API key, set %s)", err, source)
+	case e.code == http.StatusUnauthorized || e.code == http.StatusForbidden:
+		return fmt.Errorf("%w (check the URL and %s)", err, source)
+	}
+	return err
+}
+
 // refusesHeaders reports whether err is an answer that the presence or absence of Content-Type can cause.
 func refusesHeaders(err error) bool {
 	e, ok := errors.AsType[*statusError](err)

@@ -31,6 +31,9 @@ const defaultInterval = time.Minute
 type SyncerConfig struct {
 	URL    string // http or https
 	APIKey string // sent as X-Api-Key
+	// APIKeySource names the setting for APIKey, such as "$PEERS_SYNC_APIKEY". If it is set, errors
+	// mention it after the status 401 or 403 and, if APIKey is empty, after any status but 200.
+	APIKeySource string
 
 	// Interval is the time between two requests, give or take a tenth. After a failure the first retry comes after an
 	// eighth of it, and each further one after twice as long, up to four intervals, but not before the
@@ -91,6 +94,7 @@ type SyncState struct {
 // The methods are safe for concurrent use.
 type Syncer struct {
 	interval    time.Duration
+	keySource   string
 	allowShrink atomic.Bool
 	log         *slog.Logger
 	turn        chan struct{} // holds one token, taken for each attempt
@@ -121,12 +125,13 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 		return nil, fmt.Errorf("peers: cannot set up the synchronization: %w", err)
 	}
 	s := &Syncer{
-		interval: cmp.Or(cfg.Interval, defaultInterval),
-		log:      cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
-		turn:     make(chan struct{}, 1),
-		fetcher:  newFetcher(cfg.URL, cfg.APIKey),
-		state:    SyncState{URL: redact.URL(u.String())},
-		changed:  make(chan struct{}),
+		interval:  cmp.Or(cfg.Interval, defaultInterval),
+		keySource: cfg.APIKeySource,
+		log:       cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		turn:      make(chan struct{}, 1),
+		fetcher:   newFetcher(cfg.URL, cfg.APIKey),
+		state:     SyncState{URL: redact.URL(u.String())},
+		changed:   make(chan struct{}),
 	}
 	s.allowShrink.Store(cfg.AllowShrink)
 	if cfg.Client != nil {
@@ -248,6 +253,7 @@ func (s *Syncer) Once(ctx context.Context) error {
 
 	started := time.Now()
 	list, err := s.fetcher.fetch(ctx, s.limit())
+	err = withKeySource(err, s.fetcher.apikey, s.keySource)
 	if err == nil && list != nil {
 		s.chooseCopies(list)
 		if err = s.acceptable(list, s.list()); err != nil {

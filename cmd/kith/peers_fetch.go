@@ -10,7 +10,7 @@ import (
 // fetchList fetches a list as a new node does, which waits for slow name lookups. Only with force
 // may the list have faults.
 func fetchList(ctx context.Context, address, apiKey string, force bool) (*peers.Peers, error) {
-	syncer, err := peers.NewSyncer(peers.SyncerConfig{URL: address, APIKey: apiKey})
+	syncer, err := peers.NewSyncer(peers.SyncerConfig{URL: address, APIKey: apiKey, APIKeySource: "--api-key-file or $PEERS_SYNC_APIKEY"})
 	if err != nil {
 		return nil, err
 	}
