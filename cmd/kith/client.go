@@ -233,12 +233,13 @@ func noAgent(err error) bool {
 	return unreachable && !errors.Is(err, client.ErrTLS) && !errors.Is(err, fs.ErrPermission)
 }
 
-// localRemedy says why a command has found no node on this machine, "" if that is not known.
-func (a *app) localRemedy() string {
+// localRemedy says why a command has found no node on this machine. If that is not known, it returns
+// fallback.
+func (a *app) localRemedy(fallback string) string {
 	if cmp.Or(a.api, a.getenv("KITH_API")) != "" && a.node == "" {
-		return ""
+		return fallback
 	}
-	return cmp.Or(a.withoutAPI(cmp.Or(a.node, a.getenv("KITH_NODE"))), a.unreadable())
+	return a.withOtherNodes(cmp.Or(a.withoutAPI(cmp.Or(a.node, a.getenv("KITH_NODE"))), a.unreadable(), fallback))
 }
 
 // explainNoAgent returns the text of an error. If nothing has answered and this machine shows why,
@@ -249,7 +250,7 @@ func (a *app) explainNoAgent(err error) string {
 	if !ok || !noAgent(err) || failed.Hint == "" {
 		return text
 	}
-	return strings.Replace(text, failed.Hint, cmp.Or(a.localRemedy(), failed.Hint), 1)
+	return strings.Replace(text, failed.Hint, a.localRemedy(failed.Hint), 1)
 }
 
 // readToken reads a token file.

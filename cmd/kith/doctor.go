@@ -54,10 +54,10 @@ and do not change the code.`,
 		switch {
 		case noAgent(err) && ctx.Err() == nil:
 			a.note("no agent answers at %s: examining only this machine, and the control ports of the peers", c.URL())
-			if remedy := a.localRemedy(); remedy != "" {
+			if remedy := a.localRemedy(""); remedy != "" {
 				a.note("%s", remedy)
 			}
-			files := doctor.Files{Local: a.localFiles(peersPath), Named: peersPath, NamedKey: keyFile}
+			files := doctor.Files{Local: a.localFiles(peersPath), Named: peersPath, NamedKey: keyFile, Users: a.nodeUsers()}
 			d = client.Diagnosis{Findings: doctor.ExamineMachine(ctx, files), Checkups: []kithtype.Checkup{}}
 		case err != nil:
 			return err
@@ -110,7 +110,7 @@ func (a *app) examineFiles(c kithtype.Checkup, peersPath, keyFile string) []kith
 		return nil
 	}
 
-	files := doctor.Files{Local: a.localFiles(path), Named: path, NamedKey: keyFile}
+	files := doctor.Files{Local: a.localFiles(path), Named: path, NamedKey: keyFile, Users: ownersOf(c.Status.Dir)}
 	for _, l := range c.Locations {
 		if peersPath == "" && l.What == kithtype.LocationKey && filepath.IsAbs(l.Path) {
 			files.Local.Key.Path = l.Path

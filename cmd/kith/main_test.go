@@ -49,6 +49,7 @@ func TestMain(m *testing.M) {
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv}
 	a.defaults.addr = "unix:" + filepath.Join(os.DevNull, "no-agent")
+	a.defaults.services = nil
 	return a.execute(ctx, args)
 }
 

@@ -22,13 +22,14 @@ import (
 
 // defaults are where commands look if the environment names nothing.
 type defaults struct {
-	stateDir string // has the state directories of root's nodes
+	stateDir string   // has the state directories of root's nodes
+	services []string // patterns for such directories of services
 	tempDir  string
 	addr     string // of an agent of any user
 }
 
 func systemDefaults() defaults {
-	return defaults{stateDir: statedir.SystemParent, tempDir: os.TempDir(), addr: client.DefaultAddr}
+	return defaults{stateDir: statedir.SystemParent, services: serviceParents(), tempDir: os.TempDir(), addr: client.DefaultAddr}
 }
 
 // ownNode is a node of this user that runs, or has run, on this machine.
@@ -180,7 +181,7 @@ func (a *app) unknownNode(all []ownNode, name string) error {
 	if len(all) > 0 {
 		hint = "it has " + listNodes(all) + "; " + hint
 	}
-	return fmt.Errorf("this user has no node named %s on this machine: %s", name, hint)
+	return fmt.Errorf("this user has no node named %s on this machine: %s", name, a.withOtherNodes(hint))
 }
 
 func listNodes(nodes []ownNode) string {

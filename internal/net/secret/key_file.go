@@ -1,6 +1,7 @@
 package secret
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,6 +33,22 @@ func Load(path string) (clusterkey.Key, error) {
 	if _, err := safefile.Check(path); err != nil {
 		return clusterkey.Key{}, fmt.Errorf("secret: key file %w", err)
 	}
+	return parse(path, exposed)
+}
+
+// Examine reads a key file as [Load] would in a process of the file's own user and group. It is only
+// for a diagnosis: another user may have put the file there.
+func Examine(path string) (clusterkey.Key, error) {
+	if err := cmp.Or(CheckPath(path), safefile.CheckLinks(path)); err != nil {
+		return clusterkey.Key{}, fmt.Errorf("secret: key file: %w", err)
+	}
+	return parse(path, func(path string, info fs.FileInfo) bool { return !closedToOthers(info) && exposed(path, info) })
+}
+
+// closedToOthers reports whether only the owner can write a file, and only its group can also read it.
+func closedToOthers(info fs.FileInfo) bool { return info.Mode().Perm()&0o037 == 0 }
+
+func parse(path string, exposed func(string, fs.FileInfo) bool) (clusterkey.Key, error) {
 	text, err := read(path, exposed)
 	if err != nil {
 		return clusterkey.Key{}, err
@@ -57,7 +74,11 @@ func read(path string, exposed func(string, fs.FileInfo) bool) (string, error) {
 		return "", fmt.Errorf("secret: key file %s is a directory", path)
 	}
 	if exposed(path, info) {
-		return "", fmt.Errorf("%w: %s has mode %04o; fix it with: chmod 600 %s", ErrExposed, path, info.Mode().Perm(), phrase.Operands(path))
+		mode := "600"
+		if closedToOthers(info) && safefile.OwnedByRoot(info) {
+			mode = "440" // a service may read it through its group
+		}
+		return "", fmt.Errorf("%w: %s has mode %04o; fix it with: chmod %s %s", ErrExposed, path, info.Mode().Perm(), mode, phrase.Operands(path))
 	}
 
 	text, err := textfile.ReadRaw(f, maxFileSize)
@@ -84,7 +105,7 @@ func exposed(path string, info fs.FileInfo) bool {
 	switch {
 	case runtime.GOOS == "windows", mode&0o077 == 0:
 		return false
-	case mode&0o037 == 0 && safefile.OwnedByGroup(info), mode&0o222 == 0 && safefile.OwnedByRoot(info):
+	case closedToOthers(info) && safefile.OwnedByGroup(info), mode&0o222 == 0 && safefile.OwnedByRoot(info):
 		return false
 	}
 	return !safefile.ReadOnly(path)

@@ -23,6 +23,7 @@ import (
 	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
@@ -35,6 +36,8 @@ type Files struct {
 	Local locate.Local
 	// Named is the peers file and NamedKey the key file that the user has named. Each may be "".
 	Named, NamedKey string
+	// Users are the IDs of the users that have nodes here, as far as the command knows them.
+	Users []int
 }
 
 // ExamineFiles examines the named files of a running node, which may not start again with them.
@@ -135,6 +138,14 @@ func readPeersFile(path string) (*peers.Peers, *health.PeersFile) {
 func readKeyFile(files Files, needed bool) (clusterkey.Key, *health.KeyFile) {
 	path := cmp.Or(files.NamedKey, files.Local.Key.Path)
 	key, err := secret.Load(path)
+	if errors.Is(err, safefile.ErrOtherUser) || errors.Is(err, secret.ErrExposed) {
+		if reader := files.otherReader(path); reader != "" {
+			if key, err = secret.Examine(path); err == nil {
+				return key, &health.KeyFile{Path: path, Reader: reader}
+			}
+		}
+	}
+
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case err == nil:
@@ -143,6 +154,24 @@ func readKeyFile(files Files, needed bool) (clusterkey.Key, *health.KeyFile) {
 		return key, nil // the node may have its key from elsewhere
 	}
 	return key, &health.KeyFile{Path: path, Error: phrase.Error(err), Missing: missing && secret.CheckPath(path) == nil}
+}
+
+// otherReader returns the user or group of a file, if the node may run as that instead of as the user
+// of this command. Otherwise it returns "".
+func (f Files) otherReader(path string) string {
+	info, err := os.Stat(path)
+	if err != nil {
+		return ""
+	}
+
+	unknown, isOther := len(f.Users) == 0, func(uid int) bool { return uid != os.Geteuid() }
+	switch uid, gid := safefile.Owner(info); {
+	case uid > 0 && isOther(uid) && (unknown || slices.Contains(f.Users, uid)):
+		return fmt.Sprint("user ID ", uid)
+	case uid == 0 && (unknown || slices.ContainsFunc(f.Users, isOther)):
+		return fmt.Sprint("group ID ", gid)
+	}
+	return ""
 }
 
 // freeSpace returns the space on the disk that has the state directory by default, and a directory

@@ -44,6 +44,7 @@ type PeersFile struct {
 type KeyFile struct {
 	Path, Error string
 	Missing     bool
+	Reader      string   // the user or group that can use it, if the command's own cannot
 	Rotation    []string // a sentence, if the key is being rotated
 }
 
@@ -95,8 +96,11 @@ func (d *diagnosis) keyFile(f *KeyFile) {
 			remedy(": copy that of another node to %s, or make the first one with `kith keygen --output %[1]s`", f.Path)
 	case f.Error != "":
 		d.add(keyFileUnusable, "", "%s; no node can start with it", f.Error)
+	case f.Reader != "":
+		d.fine(aboutKey, "%s can be used, but only by a node with %s", f.Path, f.Reader)
+	default:
+		d.fine(aboutKey, "%s can be used", f.Path)
 	}
-	d.fine(aboutKey, "%s can be used", f.Path)
 
 	for _, sentence := range f.Rotation {
 		d.add(keyChange, "", "%s", sentence).About = aboutKey

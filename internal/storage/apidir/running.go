@@ -35,6 +35,14 @@ func ScanRunning(parent string) (all []Running) {
 	return all
 }
 
+// NodeDirs returns the state directories and run directories that [Scan] searches, whether or not their
+// nodes run. It reads no file, so parent may be any user's.
+func NodeDirs(parent string) []string {
+	return slices.DeleteFunc(dirsWith(parent, lockFile), func(dir string) bool {
+		return !exists(filepath.Join(dir, statedir.OwnerFile)) && !exists(filepath.Join(dir, entryFile))
+	})
+}
+
 // lockHolder returns the process that a lock file names, if that has the file open. It does not
 // try the lock: a node that starts at that moment would fail.
 func lockHolder(path string) (process int, ok bool) {

@@ -70,7 +70,8 @@ func resolve(path string) (target string, info fs.FileInfo, err error) {
 }
 
 func otherUser(path string, info fs.FileInfo) error {
-	return fmt.Errorf("%s: %w (%s), who may have put it there: give it to root or to the user that runs this process, with chown", path, ErrOtherUser, describeOwner(info))
+	return fmt.Errorf("%s: %w (%s), who may have put it there: if a node of that user needs it, run this as that user; "+
+		"otherwise give it to root or to the user that runs this process, with chown", path, ErrOtherUser, describeOwner(info))
 }
 
 // firstLink returns the first symbolic link in an absolute path, or the path itself.

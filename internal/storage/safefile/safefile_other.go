@@ -11,6 +11,9 @@ import (
 
 func trusted(fs.FileInfo) bool { return true }
 
+// Owner returns the IDs of the user and the group of a file, or -1 if the system has none.
+func Owner(fs.FileInfo) (uid, gid int) { return -1, -1 }
+
 // OwnedByRoot reports whether a file belongs to root.
 func OwnedByRoot(fs.FileInfo) bool { return false }
 
