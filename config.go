@@ -122,7 +122,8 @@ type Config struct {
 	StandaloneUntilListed bool
 
 	// Cluster is the cluster's name: nodes of clusters with different names refuse each other.
-	// If it is empty, info.cluster in the peers file is used, else "kith".
+	// If it is empty, info.cluster in the peers file is used, else "kith". To rename a cluster with
+	// this field, also set Dir for one start: Start does not take the state of another name by itself.
 	Cluster string
 
 	// Dir is the state directory. If it is empty, a cluster of one keeps its state in memory,

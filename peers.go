@@ -68,7 +68,8 @@ func (c peersCluster) Releases() map[string]string {
 }
 
 // newFileSearch returns the search for peers files that this node does not use.
-func (n *Node) newFileSearch(paths []string) *locate.FileSearch {
+func (n *Node) newFileSearch(d locate.Decision) *locate.FileSearch {
+	paths := d.Searched
 	if n.source.Standalone && n.cfg.Standalone {
 		paths = nil
 	}
@@ -76,11 +77,24 @@ func (n *Node) newFileSearch(paths []string) *locate.FileSearch {
 	return &locate.FileSearch{
 		Source:  n.source,
 		Paths:   paths,
+		Last:    d.Last,
 		Current: n.list.Get,
-		MayList: n.identity().MayBeListed,
+		MayList: n.mayBeListed,
 		Halt:    n.raft.Halt,
 		Log:     n.log,
 	}
+}
+
+// mayBeListed reports whether a list may have this node. The machine may have got its address since
+// the start.
+func (n *Node) mayBeListed(list *peers.Peers) bool {
+	id := n.identity()
+	if id.MayBeListed(list) {
+		return true
+	}
+
+	id.Addresses = n.host.PresentAddresses(n.cfg.Network)
+	return id.MayBeListed(list)
 }
 
 // apply makes list the current peers list. It concerns the other peers: this node keeps its own

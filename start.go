@@ -111,7 +111,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err := n.assemble(lists, &self); err != nil {
 		return err
 	}
-	n.search = n.newFileSearch(lists.Searched)
+	n.search = n.newFileSearch(lists.Decision)
 	if err := n.listen(ctx); err != nil {
 		return err
 	}
@@ -155,9 +155,10 @@ func (n *Node) openState(d locate.Decision, self *endpoint.Config) (err error) {
 
 	peersFile, key := n.locations[0], n.locations[1]
 	n.log.Info("using these files", "peers", peersFile.Path, "key", key.Path, "dir", n.dir)
-	if warnings := d.StateWarnings(); len(warnings) > 0 {
-		n.log.Warn("starting without the state of an earlier run", "reason", warnings[0])
-		n.AddWarnings(d.StateWarnings)
+	if d.LeftBehind.Exists() {
+		n.log.Warn("starting without the state of an earlier run", "dir", d.LeftBehind.Dir,
+			"remedy", "if the node needs that state, name it with Config.Dir (kith agent --dir)")
+		n.health.LeftBehind = d.LeftBehind
 	}
 	return nil
 }

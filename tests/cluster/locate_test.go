@@ -47,7 +47,12 @@ func TestStateSurvivesNewLabel(t *testing.T) {
 
 	cfg := soleVoter()
 	cfg.Dir = t.TempDir()
-	awaitCheckupWarning(t, startNode(t, cfg), dir)
+	node = startNode(t, cfg)
+	c := node.Checkup(t.Context())
+	noted := slices.ContainsFunc(c.Status.Notices, func(f kithtype.Finding) bool { return strings.Contains(f.Text, dir) })
+	if !noted || strings.Contains(strings.Join(c.Warnings, " "), dir) {
+		t.Errorf("with Config.Dir: notices %v, warnings %q", c.Status.Notices, c.Warnings)
+	}
 }
 
 func TestPeersFileChangesOwner(t *testing.T) {

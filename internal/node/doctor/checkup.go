@@ -94,9 +94,14 @@ func (m *Monitor) majorityRuns(raft *kithtype.ConsensusStatus) bool {
 	return 2*running > len(voters)
 }
 
+// restoredRevision is a revision that no cluster reaches by counting. A restored cluster begins above
+// it, with the time in microseconds.
+const restoredRevision = 1 << 49
+
 // fileCheckup is the part of a checkup that needs the disk.
 type fileCheckup struct {
 	key, warnings []string
+	leftBehind    bool
 	diskFree      int64 // -1 if it is unknown
 }
 
@@ -108,6 +113,7 @@ func (m *Monitor) probeFiles(ctx context.Context, found *health.Probes) (diskFre
 
 	files, err := m.files.Do(ctx, func() (fileCheckup, error) {
 		c := fileCheckup{key: KeyFile(m.Endpoint.KeyFile(), m.Endpoint.Key), warnings: m.Warnings.Report(), diskFree: -1}
+		c.leftBehind = m.LeftBehind.Exists()
 		if m.Dir != "" {
 			if free, ok := host.FreeSpace(m.Dir); ok {
 				c.diskFree = free
@@ -122,6 +128,10 @@ func (m *Monitor) probeFiles(ctx context.Context, found *health.Probes) (diskFre
 		return -1
 	}
 	found.Warnings = files.warnings
+	if files.leftBehind {
+		found.LeftBehind = health.LeftBehind{Dir: m.LeftBehind.Dir, Deliberate: m.LeftBehind.Deliberate}
+		_ = m.Raft.View(func(machine *state.Machine) { found.LeftBehind.Restored = machine.Revision() >= restoredRevision })
+	}
 	return files.diskFree
 }
 

@@ -74,6 +74,8 @@ type Monitor struct {
 	Conditions         Conditions
 
 	Greetings Greetings
+	// LeftBehind, like Node, is set before the first call.
+	LeftBehind locate.LeftBehind
 
 	files       Guard[fileCheckup]
 	disk        diskWatch

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -40,15 +41,21 @@ func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 		f.List.Unconfirmed = waiting.Peers
 	}
 	for _, file := range m.Search.Unused() {
-		if file.Missed {
+		switch file.Effect {
+		case locate.Missed:
 			f.List.Missed = append(f.List.Missed, file.Text)
-		} else {
+		case locate.Ignored:
+			f.List.Ignored = append(f.List.Ignored, file.Text)
+		case locate.WouldMiss:
 			f.List.Unused = append(f.List.Unused, file.Text)
 		}
 	}
 
 	if m.Source.Syncer != nil {
 		f.List.Sync = m.Source.Syncer.State()
+		if path := f.List.Sync.Path; path != "" && path == m.Search.Last {
+			s.PeersPath = path // there may be no copy until the server answers
+		}
 	}
 	if _, err := list.Cluster(); err != nil && !m.NamesCluster {
 		f.List.LabelError = err.Error()

@@ -51,6 +51,7 @@ type Probes struct {
 	FilesError string        // why the files could not be examined
 	Counts     Counts        // only the leader states them
 	Journals   []journal.Report
+	LeftBehind LeftBehind
 
 	// Sentences about the cluster key and its file, and those of Node.AddWarnings.
 	Key, Warnings []string

@@ -47,6 +47,7 @@ func (d *diagnosis) reported(n *Node) {
 	d.addEach(joinAddress, self, n.Join...)
 	d.addEach(keyChange, self, n.Probes.Key...)
 	d.addEach(reportedWarning, self, n.Probes.Warnings...)
+	d.leftBehind(self, n.Probes.LeftBehind)
 
 	if err := n.Probes.FilesError; err != "" {
 		d.add(filesHang, self, "cannot examine its files: %s", err).remedy("; look for a disk that hangs")

@@ -24,6 +24,8 @@ var (
 	peersEditMissed = kind{"peers-edit-missed", problem, aboutNodes, unhealthy}
 	// There is a peers file whose edits would not reach the node.
 	peersFileUnused = kind{"peers-file-unused", warning, aboutNodes, 0}
+	// The node does not use `/etc/peers.json`: it is standalone, or its server lists other peers.
+	peersFileIgnored = kind{"peers-file-ignored", notice, aboutNodes, 0}
 	// A change in the server's list waits for further answers.
 	peersUnconfirmed = kind{"peers-unconfirmed", warning, aboutNodes, 0}
 	// A join or a command has added a running node that the server's list lacks.
@@ -50,6 +52,8 @@ type PeersList struct {
 	Gone        []string // the voters that are not alive, and that the current list lacks
 	// Sentences about peers files that the node does not read: with an edit, and without one so far.
 	Missed, Unused []string
+	// Ignored are sentences about a peers file that may not be meant for the node.
+	Ignored []string
 	// Own are the names in the node's own list, if it would bootstrap with that on an empty disk.
 	Own []string
 }
@@ -87,6 +91,7 @@ func (d *diagnosis) unapplied(n *Node) {
 	self := n.Status.Name
 	d.addEach(peersEditMissed, self, n.List.Missed...)
 	d.addEach(peersFileUnused, self, n.List.Unused...)
+	d.addEach(peersFileIgnored, self, n.List.Ignored...)
 
 	if names := n.List.Unconfirmed; len(names) > 0 {
 		d.add(peersUnconfirmed, self, "the server's list differs in %s, which applies if further answers confirm it%s",

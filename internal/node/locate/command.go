@@ -72,6 +72,12 @@ func (f Facts) local(copies []string) Local {
 	var own []string
 	if f.URL != "" {
 		own = filter(f.Copies(nil), func(path string) bool { return f.Files[path].List != nil })
+	} else if l.File.Path == f.Last && f.Found == "" && !f.hasFollowedLast() {
+		// A node with a server does not keep /etc/peers.json up to date.
+		last := f.Files[f.Last]
+		own = filter(copies, func(path string) bool {
+			return Compare(f.Files[path].List, last.List) == Mine && f.Files[path].Written.After(last.Written)
+		})
 	}
 
 	_, hasLast := f.Files[f.Last]
@@ -116,6 +122,9 @@ func (f Facts) localKey(l Local) Key {
 	// A node that joins, or has a server, has a key and no peers file.
 	home := cmp.Or(f.Named, f.Default)
 	if key, ok := f.firstKey(append([]string{home}, f.Places...)); ok {
+		return key
+	}
+	if key := f.fileKey(f.Last); f.Last != "" && key.IsKey && Compare(f.Files[f.Last].List, f.Files[l.List.Path].List) == Mine {
 		return key
 	}
 	return f.fileKey(home)

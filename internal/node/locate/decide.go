@@ -50,6 +50,8 @@ type Decision struct {
 	Copy Choice
 	// Searched are the places where a file could appear that the node would use after a restart.
 	Searched []string
+	// Last is that of [Facts].
+	Last string
 
 	// List is the list from Source or, after Fault, its content in the node's last run.
 	List  *peers.Peers
@@ -69,11 +71,10 @@ type Decision struct {
 	Self  *peers.Peer
 
 	// Dir is the state directory; its Path is "" for a node that keeps its state in memory. DirErr
-	// says why the node must not start. LeftBehind may have the node's state, but the operator
-	// seems to want an empty one.
+	// says why the node must not start.
 	Dir        Choice
 	DirErr     error
-	LeftBehind string
+	LeftBehind LeftBehind
 	// Owner is what the node records for its next start: in Dir, or as an observer in RecordFile.
 	Owner      statedir.Node
 	RecordFile string
@@ -116,9 +117,14 @@ func Decide(f Facts) (Decision, error) {
 		return d, f.settle(&d, f.isNamed())
 	}
 
+	former := f.formerRun(d.Key.Key)
+	if f.Joined == nil && f.Dir == "" && former.isMember() && conflict(former.Cluster, f.Cluster) {
+		return d, f.otherLabel(former, statedir.Node{Cluster: f.Cluster, Name: former.Name})
+	}
+
 	joined := cmp.Or(f.Joined, f.resumed())
 	if joined == nil {
-		d.Ask, d.Former = AskMember, f.formerRun(d.Key.Key)
+		d.Ask, d.Former = AskMember, former
 		return d, d.Key.Err
 	}
 
@@ -162,6 +168,7 @@ func (f Facts) owner(d Decision, list *peers.Peers) statedir.Node {
 		n.Record.KeyFile = abs(d.Key.Path)
 	}
 	n.Record.Named, n.Record.Search = f.Named != "", f.searchID()
+	n.Record.LabelSet = n.Cluster != label(list)
 	return n
 }
 

@@ -35,7 +35,7 @@ func TestSetups(t *testing.T) {
 
 				// A node must decide the same with the files that it has left.
 				if strings.HasPrefix(step, "start") {
-					want := strings.TrimSuffix(strings.Replace(lines[i+2][1:], "new:", "kept:", 1), " warns")
+					want := strings.NewReplacer("new:", "kept:", " warns", "", " notes", "").Replace(lines[i+2][1:])
 					if got := m.do(step); got != want {
 						t.Errorf("step %d again, %s:\n got %s\nwant %s", i+1, step, got, want)
 					}
@@ -117,7 +117,7 @@ func TestNeverEmptyBesideState(t *testing.T) {
 			case s.state+s.dir == "" && !o.replaces(last):
 				t.Fatalf("%+v starts with %q, and its state is in %s", s, o.Dir.Path, first.Dir.Path)
 			case o.Source == Standalone: // it has no list, and its parent has no state
-			case o.LeftBehind != first.Dir.Path:
+			case o.LeftBehind.Dir != first.Dir.Path:
 				t.Fatalf("%+v starts in %q without a warning", s, o.Dir.Path)
 			default:
 				delete(m.runs, o.Dir.Path) // the operator heeds the warning
@@ -147,18 +147,46 @@ func injure(m *machine, s service, fault string) {
 
 func TestErrorNamesBothChoices(t *testing.T) {
 	m := newMachine()
-	for _, step := range []string{"file /srv/peers.json shop/1:6000", "start insecure", "file /srv/2/peers.json eu/1:6000"} {
+	for _, step := range []string{"file /srv/peers.json shop/1:6000", "start insecure", "rm /srv/peers.json", "file /srv/2/peers.json eu/1:6000"} {
 		m.do(step)
 	}
 
 	err := m.start([]string{"insecure", "cwd=/srv/2"}).err
-	for _, want := range []string{`the label "shop" and the peers file`, "--dir", "mv ", "shop.alpha.old"} {
+	for _, want := range []string{`the label "shop" and the missing peers file`, "--dir", "mv ", "shop.alpha.old"} {
 		if !errors.Is(err, ErrUnclear) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: want %q", err, want)
 		}
 	}
 	if err := m.start([]string{"insecure", "cwd=/srv/2", "dir=/var/lib/kith/shop/alpha"}).err; !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("with the directory: %v", err)
+	}
+}
+
+func TestJoinerWithOtherLabel(t *testing.T) {
+	m := newMachine()
+	m.do("key /etc/kith/key k1")
+	hasJoined := func(label string) string {
+		dir := abs("/var/lib/kith/" + label + "/alpha")
+		owner := statedir.Node{Cluster: label, Key: fingerprint(m.names["k1"]), Name: "alpha", Address: "10.9.0.1:7000"}
+		m.runs[dir] = Run{Node: owner, Base: peerlist.Base{Read: parseList("1:6000")}, ClusterID: "id"}
+		return dir
+	}
+	decide := func(joins bool) (Decision, error) {
+		f := m.survey([]string{"cluster=test"})
+		f.Name, f.Joins = "alpha", joins
+		return Decide(f)
+	}
+
+	hasJoined("dev")
+	for _, joins := range []bool{false, true} {
+		if _, err := decide(joins); !errors.Is(err, ErrUnclear) || !strings.Contains(err.Error(), abs("/var/lib/kith/test/alpha")) {
+			t.Errorf("with a contact %t: %v", joins, err)
+		}
+	}
+
+	dir := hasJoined("test")
+	if d, err := decide(true); err != nil || d.Former.Dir != dir {
+		t.Errorf("with state of both labels: directory %q, error %v", d.Former.Dir, err)
 	}
 }
 
@@ -204,8 +232,8 @@ func TestProgramsTakeTurnsOnLoopback(t *testing.T) {
 		f.Peers = list
 
 		d, err := Decide(f)
-		if err != nil || d.DirErr != nil || d.Dir.Path != abs("/var/lib/kith/"+label+"/alpha") || d.LeftBehind != former {
-			t.Fatalf("%s: directory %q, warns of %q, errors %v and %v", label, d.Dir.Path, d.LeftBehind, err, d.DirErr)
+		if err != nil || d.DirErr != nil || d.Dir.Path != abs("/var/lib/kith/"+label+"/alpha") || d.LeftBehind.Dir != former {
+			t.Fatalf("%s: directory %q, warns of %q, errors %v and %v", label, d.Dir.Path, d.LeftBehind.Dir, err, d.DirErr)
 		}
 		m.runs[d.Dir.Path] = Run{Node: d.Owner, ClusterID: "id"}
 	}

@@ -10,9 +10,9 @@
 // guessing at its next start. Settings, and a file of the node's own cluster, win over the record.
 //
 // A node never starts empty beside state that it recognises as its own. It uses that state, or
-// fails and names the choices. It only warns if its directory is configured, if both its label and
-// its key are new, or if only a port on loopback is the same. Clusters on loopback whose peers files
-// both exist take turns on a port without a warning.
+// fails and names the choices. It starts and reports that state if its directory is configured, if it
+// has another label and also another key or peers file, or if only a port on loopback is the same.
+// Clusters on loopback whose peers files both exist take turns on a port without a report.
 //
 // These rules apply if several services share their paths:
 //

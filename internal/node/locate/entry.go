@@ -72,6 +72,12 @@ func (id Identity) hasAddress(p *peers.Peer) bool {
 	return p != nil && !p.IsLoopback() && len(byAddress(&peers.Peers{Peers: []*peers.Peer{p}}, id.Addresses)) > 0
 }
 
+// awaitsAddress reports whether the node would find its entry by an address, and the machine has only
+// those that exist before its network is configured.
+func (id Identity) awaitsAddress() bool {
+	return !id.isNamed() && id.Advertise == "" && !slices.ContainsFunc(id.Addresses, netip.Addr.IsGlobalUnicast)
+}
+
 // unlisted returns the error for a list in which this node has no entry.
 func (id Identity) unlisted(list *peers.Peers) error {
 	const remedy = "set Config.Name (kith agent --name) to one of"
@@ -79,6 +85,10 @@ func (id Identity) unlisted(list *peers.Peers) error {
 	switch found, by := id.matches(list); {
 	case len(found) > 1:
 		return fmt.Errorf("%w %d peers have %s; %s: %s", ErrNoMatchingPeer, len(found), by, remedy, describe(found))
+	case id.awaitsAddress():
+		return fmt.Errorf("%w no peer has this host's name or one of its addresses, and it has only loopback or link-local addresses; "+
+			"start the node when the network is up (systemd: Wants= and After=network-online.target), or %s: %s",
+			ErrNoMatchingPeer, remedy, describe(list.Peers))
 	case !id.isNamed():
 		return fmt.Errorf("%w no peer has this host's name or one of its addresses; %s: %s", ErrNoMatchingPeer, remedy, describe(list.Peers))
 	}

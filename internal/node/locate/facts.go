@@ -69,9 +69,8 @@ type Facts struct {
 	// Files are the peers files and copies that exist, by path.
 	Files map[string]File
 
-	// URL and APIKey describe the list server. ServerErr says why they cannot be used.
+	// URL and APIKey describe the list server. It may need no key.
 	URL, APIKey string
-	ServerErr   error
 
 	// GivenKey is that of Config.Key or $KITH_KEY_FILE, nil if neither is set.
 	GivenKey *Key

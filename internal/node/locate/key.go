@@ -93,6 +93,10 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		}
 	}
 
+	if needed && len(keys) == 0 && f.Last != "" && Compare(f.Files[f.Last].List, d.List) != Foreign {
+		add(f.keyAt(keyBeside(f.Last), "it is the first key of the search"))
+	}
+
 	if len(keys) == 0 {
 		return home, nil
 	}

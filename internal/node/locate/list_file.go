@@ -28,7 +28,11 @@ func (f Facts) chooseList() (d Decision, err error) {
 		d, err = f.fromFile(found)
 	default:
 		d, err = f.withoutFile()
-		if last := f.Files[f.Last]; errors.Is(err, ErrNoPeers) && last.List != nil && !f.contradicts(f.Last) {
+		switch last := f.Files[f.Last]; {
+		case !errors.Is(err, ErrNoPeers) || f.contradicts(f.Last):
+		case last.Err != nil:
+			err = f.lastError(err)
+		case last.List != nil:
 			d, err = f.fromFile(Choice{f.Last, "the node needs a list, and there is no other peers file"})
 		}
 	}
@@ -39,7 +43,18 @@ func (f Facts) chooseList() (d Decision, err error) {
 	if d.Searched = f.placesAndLast(); f.Joins || f.contradicts(f.Last) {
 		d.Searched = f.Places
 	}
+	d.Last = f.Last
 	return d, err
+}
+
+// lastError returns the error of a node that needs a list, and has only an unusable /etc/peers.json.
+// missing is its error without that file.
+func (f Facts) lastError(missing error) error {
+	cause, remedy := f.Files[f.Last].Err, "correct it"
+	if errors.Is(cause, fs.ErrPermission) {
+		remedy = "run `chmod a+r " + f.Last + "`"
+	}
+	return fmt.Errorf("kith: %w\nif %s is this node's peers file, %s\n%w", cause, f.Last, remedy, missing)
 }
 
 // wantsNoList reports whether a missing peers file was named to keep the node alone, as unit tests
@@ -220,12 +235,21 @@ func (f Facts) sign() string {
 	if key, ok := f.firstKey(f.Places); ok {
 		return "there is a cluster key, " + key.Path
 	}
+	if key := f.Keys[keyBeside(f.Last)]; f.lastIsUndecided() && key.IsKey {
+		return "there is a cluster key, " + key.Path
+	}
 	for _, run := range f.Runs {
 		if agree(run.Name, f.Name) || slices.ContainsFunc(f.followable(), run.used) {
 			return fmt.Sprintf("there is the state directory %s of a cluster", run.Dir)
 		}
 	}
 	return ""
+}
+
+// lastIsUndecided reports whether /etc/peers.json exists, and the node cannot tell if it is listed there.
+func (f Facts) lastIsUndecided() bool {
+	last, exists := f.Files[f.Last]
+	return exists && (last.List == nil || f.awaitsAddress()) && !f.contradicts(f.Last)
 }
 
 // standalone returns the list of a cluster of one on loopback.
@@ -245,7 +269,7 @@ func (f Facts) standalone() (Decision, error) {
 	d := Decision{Source: Standalone, List: list, File: Choice{Reason: "there is none, so the node is standalone"}}
 	d.warn("no peers file: starting standalone, a cluster of one on loopback", "looked_in", places)
 	if last, exists := f.Files[f.Last]; exists {
-		d.warn("ignoring a peers file that does not list this node", "path", f.Last, "error", last.Err)
+		d.warn("ignoring a peers file that is not usable or does not list this node", "path", f.Last, "error", last.Err)
 	}
 	return d, nil
 }

@@ -10,10 +10,6 @@ import (
 
 // fromServer returns the list of the server, its newest copy, or the list of the last run.
 func (f Facts) fromServer() (Decision, error) {
-	if f.ServerErr != nil {
-		return Decision{}, fmt.Errorf("kith: %w", f.ServerErr)
-	}
-
 	found := f.found().Path
 	d := Decision{Source: FromServer, File: Choice{f.home(), "the list comes from $PEERS_SYNC_URL"}}
 	if file := f.Files[found]; file.Refused && !f.startsWithout(found) {
@@ -25,7 +21,7 @@ func (f Facts) fromServer() (Decision, error) {
 	}
 
 	d.List = f.Served.List
-	d.Copy.Path = cmp.Or(f.Copies(d.List)...)
+	d.Copy.Path = cmp.Or(filter(f.Copies(d.List), f.mayReplace)...)
 	switch d.Copy.Path {
 	case "":
 		d.Copy.Reason = "the list comes from $PEERS_SYNC_URL, and there is no place for a copy"
@@ -34,7 +30,7 @@ func (f Facts) fromServer() (Decision, error) {
 	default:
 		d.Copy.Reason = "the list comes from $PEERS_SYNC_URL, and no other peers file can be its copy"
 	}
-	if found != "" && found != d.Copy.Path {
+	if found != "" && found != d.Copy.Path && (f.mayReplace(found) || f.judge(found, d.List) == Foreign) {
 		d.warn("ignoring a peers file that is not usable or belongs to another cluster", "path", found, "error", f.Files[found].Err,
 			"copy", d.Copy.Path, "remedy", "correct the file, or name this node's own file with $PEERS_PATH")
 	}
@@ -84,7 +80,8 @@ func (f Facts) startsWithout(found string) bool {
 // answer is nil until the server has answered.
 //
 // Other services search the same places for their peers files. So a node creates no file there, and
-// uses an existing one only if that is not foreign.
+// uses an existing one only if that is not foreign. A file that it may not replace serves only until
+// the server answers.
 func (f Facts) Copies(answer *peers.Peers) (paths []string) {
 	if file := f.Files[f.Named]; f.Named != "" && !file.Refused {
 		other := func(own *peers.Peers) bool { return hasOtherLabel(file.List, own) }
@@ -95,7 +92,7 @@ func (f Facts) Copies(answer *peers.Peers) (paths []string) {
 	}
 
 	for _, path := range []string{f.found().Path, f.sharedCopy()} {
-		if path != f.Named && f.Files[path].List != nil && f.judge(path, answer) != Foreign {
+		if path != f.Named && f.Files[path].List != nil && f.judge(path, answer) != Foreign && (answer == nil || f.mayReplace(path)) {
 			paths = append(paths, path)
 		}
 	}
@@ -103,6 +100,13 @@ func (f Facts) Copies(answer *peers.Peers) (paths []string) {
 		paths = append(paths, private)
 	}
 	return paths
+}
+
+// mayReplace reports whether a node with a server may write its copy to a file of its cluster. Other
+// programs may own /etc/peers.json, so only a node that has recorded it as its copy writes it.
+func (f Facts) mayReplace(path string) bool {
+	recorded := func(r Run) bool { return r.Record.Copy == abs(path) }
+	return path != f.Last || path == f.Found || slices.ContainsFunc(f.serverRuns(), recorded)
 }
 
 // judge says whether the valid file at path describes the cluster of a node with a server. It uses

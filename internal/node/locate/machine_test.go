@@ -119,11 +119,12 @@ func (m *machine) survey(settings []string) Facts {
 	home := cmp.Or(set["home"], "/home/u")
 	f := Facts{
 		Settings: Settings{
-			Identity: m.Identity,
-			Cluster:  set["cluster"],
-			Dir:      abs(set["dir"]),
-			Insecure: set["insecure"] != "",
-			Observer: set["observer"] != "",
+			Identity:   m.Identity,
+			Cluster:    set["cluster"],
+			Dir:        abs(set["dir"]),
+			Insecure:   set["insecure"] != "",
+			Observer:   set["observer"] != "",
+			Standalone: set["standalone"] != "",
 		},
 		Named:       abs(set["path"]),
 		Default:     abs(cmp.Or(set["path"], home+"/.fluidfs/peers.json")),
@@ -277,7 +278,10 @@ func (m *machine) describe(o outcome) string {
 	if strings.Contains(file, "peers-") {
 		file = "private"
 	}
-	if o.LeftBehind != "" {
+	switch {
+	case o.LeftBehind.Deliberate:
+		file += " notes"
+	case o.LeftBehind.Dir != "":
 		file += " warns"
 	}
 

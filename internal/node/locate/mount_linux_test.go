@@ -30,13 +30,13 @@ func TestMountedFile(t *testing.T) {
 	}
 	defer unix.Unmount(inside, 0)
 
-	if got := checkMount(inside); len(got) != 1 || got[0].Missed {
+	if got := checkMount(inside); len(got) != 1 || got[0].Effect != WouldMiss {
 		t.Errorf("a mounted file: %v", got)
 	}
 	if err := os.Rename(outside+".new", outside); err != nil {
 		t.Fatal(err)
 	}
-	if got := checkMount(inside); len(got) != 1 || !got[0].Missed {
+	if got := checkMount(inside); len(got) != 1 || got[0].Effect != Missed {
 		t.Errorf("a replaced file: %v", got)
 	}
 }

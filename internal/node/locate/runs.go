@@ -74,6 +74,7 @@ func (f Facts) lastList(path string) *peers.Peers {
 
 // formerRun returns the run in the configured directory, else the only one with this key and this
 // node's name, else the only one of an unnamed node with this key. It is zero if there is none.
+// A configured label decides among several.
 func (f Facts) formerRun(key clusterkey.Key) Run {
 	if f.Dir != "" {
 		return f.runIn(f.Dir)
@@ -82,6 +83,9 @@ func (f Facts) formerRun(key clusterkey.Key) Run {
 	// The directory may have been used with the former key.
 	for _, each := range key.All() {
 		named := filter(f.Runs, func(r Run) bool { return r.Name == cmp.Or(f.Name, f.Hostname) && r.Key == fingerprint(each) })
+		if len(named) > 1 {
+			named = filter(named, func(r Run) bool { return agree(r.Cluster, f.Cluster) })
+		}
 		if len(named) == 1 {
 			return named[0]
 		}

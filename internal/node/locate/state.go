@@ -22,6 +22,17 @@ var ErrUnclear = errors.New("cannot identify this node's state directory")
 // ErrOtherCluster means that the configured directory belongs to a node of another cluster.
 var ErrOtherCluster = errors.New("it belongs to another cluster")
 
+// LeftBehind is state that may be this node's, although the operator seems to want another one.
+type LeftBehind struct {
+	// Dir is its directory, "" if there is none.
+	Dir string
+	// Deliberate reports that the node has a configured directory, or clearly is of another cluster.
+	Deliberate bool
+}
+
+// Exists reports whether the state is still there. It blocks for the disk.
+func (l LeftBehind) Exists() bool { return l.Dir != "" && exists(l.Dir) }
+
 // chooseDir sets d.Dir, d.DirErr and d.LeftBehind for d.Owner.
 //
 // The state directory is a member's identity. So a node must find its own directory again after its
@@ -32,7 +43,7 @@ func (f Facts) chooseDir(d *Decision) {
 		d.Dir = Choice{abs(f.Dir), cmp.Or(d.Dir.Reason, "Config.Dir (--dir) names it")}
 		d.DirErr = f.checkDir(*d)
 		if run, ok := f.portHolder(f.Elsewhere, d.Owner); ok && f.runIn(f.Dir).Name == "" {
-			d.LeftBehind = run.Dir
+			d.LeftBehind = LeftBehind{Dir: run.Dir, Deliberate: true}
 		}
 		return
 	case d.Source == Standalone:
@@ -49,7 +60,7 @@ func (f Facts) chooseDir(d *Decision) {
 			d.DirErr = unclear(run, "outside "+f.Parent+", where the node looks now")
 			return
 		}
-		d.LeftBehind = run.Dir
+		d.LeftBehind = LeftBehind{Dir: run.Dir, Deliberate: run.isOtherCluster(d.Owner)}
 	}
 
 	switch {
@@ -62,17 +73,6 @@ func (f Facts) chooseDir(d *Decision) {
 	default:
 		d.Dir = Choice{f.freeDir(d.Owner), "it is new: no directory in " + f.Parent + " belongs to this node"}
 	}
-}
-
-// StateWarnings describes the state that the node has left behind, as long as that exists. It blocks
-// for the disk.
-func (d Decision) StateWarnings() []string {
-	if d.LeftBehind == "" || !exists(d.LeftBehind) {
-		return nil
-	}
-	return []string{fmt.Sprintf("this node has started empty, and %s has the state of an earlier node at its port: "+
-		"to use that state, restart it with Config.Dir (kith agent --dir %s); otherwise remove that directory",
-		d.LeftBehind, phrase.Word(d.LeftBehind))}
 }
 
 // existingDir returns the directory of an earlier run in f.Parent, without a path if there is none.
@@ -92,6 +92,10 @@ func (f Facts) existingDir(d Decision) (Choice, error) {
 		return !sameCluster(r.Node, self) && !d.replaces(r) && f.hadPort(r, self)
 	})
 	if len(changed) == 1 && continues(changed[0].Node, d) && !changed[0].hasOtherFile(self) {
+		// A setting may rename the cluster, or select another one.
+		if r := changed[0]; conflict(r.Cluster, self.Cluster) && (r.Record.LabelSet || self.Record.LabelSet) && r.isMember() {
+			return Choice{}, f.otherLabel(r, self)
+		}
 		return Choice{changed[0].Dir, "the node has used it before its label, key or peers file changed"}, nil
 	}
 	if i := slices.IndexFunc(changed, func(r Run) bool { return r.isMember() || r.FileGone && r.Peers != self.Peers }); i >= 0 {
@@ -131,11 +135,19 @@ func (f Facts) hadPort(r Run, self statedir.Node) bool {
 	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.InUse(r.Dir)
 }
 
-// replaces reports whether the node seems to begin a new cluster at the port of the run: it has both
-// another label and another key, or only a port on loopback in common with it.
+// replaces reports whether the node seems to begin a new cluster at the port of the run: the run is of
+// another cluster, or has only a port on loopback in common with it.
 func (d Decision) replaces(r Run) bool {
-	self := d.Owner
-	return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key) || isLoopback(self) && !r.FileGone && !continues(r.Node, d)
+	return r.isOtherCluster(d.Owner) || isLoopback(d.Owner) && !r.FileGone && !continues(r.Node, d)
+}
+
+// isOtherCluster reports whether the run had another label than self, and also another key or a peers
+// file of its own.
+func (r Run) isOtherCluster(self statedir.Node) bool {
+	if r.hasOtherFile(self) {
+		return r.Cluster != self.Cluster && !sameCluster(r.Node, self)
+	}
+	return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key)
 }
 
 // hasOtherFile reports whether the run had another peers file than self, which still exists.
@@ -183,6 +195,13 @@ func unclear(r Run, doubt string) error {
 	return fmt.Errorf("kith: state directory: %w: %s has the state of %s at %s, %s: "+
 		"to use that state, set Config.Dir (kith agent --dir %s); to start without it, run `mv %s`",
 		ErrUnclear, r.Dir, r.Name, r.Address, doubt, phrase.Word(r.Dir), phrase.Operands(r.Dir, aside))
+}
+
+// otherLabel returns the error about state that would be this node's, if a setting had not replaced
+// its label.
+func (f Facts) otherLabel(r Run, self statedir.Node) error {
+	return fmt.Errorf("%w; to keep a state for each label, start once with --dir %s",
+		unclear(r, fmt.Sprintf("which had the label %q instead of %q", r.Cluster, self.Cluster)), phrase.Word(f.freeDir(self)))
 }
 
 // differences says why a run does not seem to be of this node's cluster.

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/raftnode"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/statedir"
@@ -31,10 +32,7 @@ func survey(s Settings, files disk.FS, starts bool) Facts {
 	if s.Peers == nil {
 		f.search()
 		f.Keys = f.readKeys(starts)
-
-		if url, apikey, err := peers.SyncEnv(); url != "" {
-			f.URL, f.APIKey, f.ServerErr = url, apikey, err
-		}
+		f.URL, f.APIKey, _ = peers.SyncEnv() // it fails only for an empty one
 	}
 	return f.Refresh(files)
 }
@@ -65,6 +63,8 @@ func (f Facts) RefreshFiles() Facts {
 			f.Files[path] = file
 		} else if path == f.Found && former[path].Refused {
 			f.Files[path] = former[path]
+		} else if path == f.Last && isLink(path) {
+			f.Files[path] = File{Err: fmt.Errorf("%s is a link to a file that is missing or out of reach", path)}
 		}
 	}
 	return f
@@ -144,6 +144,11 @@ func readGivenKey(text string, pipes bool) *Key {
 	return key
 }
 
+func isLink(path string) bool {
+	_, err := os.Readlink(path)
+	return err == nil
+}
+
 func isRegular(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
@@ -169,6 +174,9 @@ func (f Facts) readKeys(pipes bool) map[string]Key {
 			keys[path] = Key{Choice: Choice{Path: path}, Key: key, IsKey: true}
 		case !errors.Is(err, fs.ErrNotExist):
 			err = fmt.Errorf("kith: the key beside %s: %w", place, err)
+			if uid := os.Geteuid(); uid > 0 && errors.Is(err, fs.ErrPermission) {
+				err = fmt.Errorf("%w; unless another user's node needs it, run `chown %d %s`", err, uid, phrase.Operands(path))
+			}
 			keys[path] = Key{Choice: Choice{Path: path}, Err: err, IsKey: regular && secret.IsKeyFile(path)}
 		}
 	}

@@ -28,10 +28,19 @@ const (
 // UnusedFile is a peers file whose edits do not reach the node.
 type UnusedFile struct {
 	// Text names the file, the cause and the remedy.
-	Text string
-	// Missed means that the node has missed an edit. Otherwise it would miss the next one.
-	Missed bool
+	Text   string
+	Effect Effect
 }
+
+// Effect says what an [UnusedFile] means for the node.
+type Effect int
+
+// The effects.
+const (
+	WouldMiss Effect = iota // the node would miss the next edit
+	Missed                  // the node has missed an edit
+	Ignored                 // the file may not be meant for the node
+)
 
 // FileSearch looks for peers files whose edits do not reach a node. Its fields must be set before
 // Run. Its methods are safe for concurrent use.
@@ -39,6 +48,8 @@ type FileSearch struct {
 	Source peerlist.Source
 	// Paths are the places where the node would look for its file at a start.
 	Paths []string
+	// Last is /etc/peers.json, which may be any program's. It is "" if a setting names the node's file.
+	Last string
 	// Current returns the node's current list.
 	Current func() *peers.Peers
 	// MayList reports whether a list may have this node. If a standalone node is listed with others,
@@ -68,7 +79,7 @@ func (s *FileSearch) Run(ctx context.Context) {
 	for len(s.Paths) > 0 {
 		found, halt := s.search()
 		for _, f := range found {
-			if !slices.Contains(s.Unused(), f) {
+			if f.Effect != Ignored && !slices.Contains(s.Unused(), f) {
 				s.Log.Warn("edits of a peers file do not reach this node", "reason", f.Text)
 			}
 		}
@@ -104,21 +115,38 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 		list, err := file.List, file.Err
 		switch {
 		case list == nil && err == nil: // it has just been removed
-		case len(s.Paths) > 1 && path == lastPlace() && (err != nil || !s.MayList(list)): // it may be any program's
+		case path == s.Last && err != nil:
+			found = append(found, s.aloneBeside("is not usable: "+err.Error())...)
+		case path == s.Last && !s.MayList(list):
+			found = append(found, s.aloneBeside("does not list it")...)
+		case path == s.Last && !s.Source.Standalone && Compare(list, s.Current()) != Mine: // a neighbour's
 		case !s.Source.Standalone:
 			if err == nil && s.isOtherVersion(list) {
 				found = append(found, s.hidden(path, used != nil && info.ModTime().After(used.ModTime())))
 			}
 		case err != nil:
-			found = append(found, UnusedFile{fmt.Sprintf("this node is standalone, and %s has appeared but is not usable: %v", path, err), true})
+			found = append(found, UnusedFile{fmt.Sprintf("this node is standalone, and %s has appeared but is not usable: %v", path, err), Missed})
 		case len(list.Peers) > 1 && s.MayList(list):
 			return nil, fmt.Errorf("it has started standalone for lack of a peers file, and now %s lists it with others: "+
 				"restart it to join them; the keys that it has in memory are lost", path)
 		default:
-			found = append(found, UnusedFile{fmt.Sprintf("this node has started standalone, before %s appeared: restart it to use that file", path), true})
+			found = append(found, UnusedFile{fmt.Sprintf("this node has started standalone, before %s appeared: restart it to use that file", path), Missed})
 		}
 	}
+
+	if s.Last != "" && !slices.Contains(s.Paths, s.Last) && exists(s.Last) {
+		found = append(found, s.aloneBeside("has another label or key")...)
+	}
 	return found, nil
+}
+
+// aloneBeside reports why a standalone node does not use /etc/peers.json.
+func (s *FileSearch) aloneBeside(reason string) []UnusedFile {
+	if !s.Source.Standalone {
+		return nil
+	}
+	return []UnusedFile{{fmt.Sprintf("this node is standalone beside %s, which %s; to join those peers, correct that and restart the node; "+
+		"otherwise set Config.Standalone (kith agent --standalone)", s.Last, reason), Ignored}}
 }
 
 // isOtherVersion reports whether list is of this cluster, and has other peers than the current one.
@@ -131,19 +159,26 @@ func (s *FileSearch) isOtherVersion(list *peers.Peers) bool {
 func (s *FileSearch) hidden(path string, newer bool) UnusedFile {
 	text := path + " has other peers, and is not used, because "
 	switch {
+	case s.Source.Syncer != nil && path == s.Last:
+		return UnusedFile{text + "the list comes from $PEERS_SYNC_URL: update the file, or remove it if no other program needs it", Ignored}
 	case s.Source.Syncer != nil:
 		return UnusedFile{Text: text + "the list comes from $PEERS_SYNC_URL: edit it on the server, and remove the file"}
 	case s.Source.Path == "":
 		return UnusedFile{Text: text + "this node has joined without a file: restart it, or remove the file"}
 	}
-	return UnusedFile{text + "this node follows " + s.Source.Path + ": remove the wrong one of the two, and restart the node", newer}
+
+	file := UnusedFile{Text: text + "this node follows " + s.Source.Path + ": remove the wrong one of the two, and restart the node"}
+	if newer {
+		file.Effect = Missed
+	}
+	return file
 }
 
 // checkReach reports a place where a standalone node can no longer look for a file, such as a new
 // directory that only root may enter.
 func checkReach() []UnusedFile {
 	if _, err := peers.Find(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return []UnusedFile{{fmt.Sprintf("this node is standalone, and may have missed its peers file: %v", err), true}}
+		return []UnusedFile{{fmt.Sprintf("this node is standalone, and may have missed its peers file: %v", err), Missed}}
 	}
 	return nil
 }
@@ -164,9 +199,9 @@ func checkMount(path string) []UnusedFile {
 
 	switch mounted, replaced := mountState(path); {
 	case mounted && replaced:
-		return []UnusedFile{{path + " is mounted as a single file, and was replaced outside the container" + remedy, true}}
+		return []UnusedFile{{path + " is mounted as a single file, and was replaced outside the container" + remedy, Missed}}
 	case mounted:
-		return []UnusedFile{{path + " is mounted as a single file, so this node will not see a file that replaces it" + remedy, false}}
+		return []UnusedFile{{path + " is mounted as a single file, so this node will not see a file that replaces it" + remedy, WouldMiss}}
 	}
 	return nil
 }

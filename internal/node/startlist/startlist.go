@@ -115,11 +115,12 @@ func (cfg Config) newSyncer(facts locate.Facts, self *endpoint.Config) (*peers.S
 	}
 
 	s, err := peers.NewSyncer(peers.SyncerConfig{
-		URL:    facts.URL,
-		APIKey: facts.APIKey,
-		Paths:  copies{facts},
-		Client: cfg.Client,
-		Logger: self.Log,
+		URL:          facts.URL,
+		APIKey:       facts.APIKey,
+		APIKeySource: "$PEERS_SYNC_APIKEY",
+		Paths:        copies{facts},
+		Client:       cfg.Client,
+		Logger:       self.Log,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("kith: %w", err)

@@ -59,6 +59,8 @@ type Record struct {
 	Origin string `json:"origin,omitempty"`
 	// Copy is the preferred file for the list of that server.
 	Copy string `json:"copy,omitempty"`
+	// LabelSet means that Node.Cluster is from a setting, and not in the list. Release 0.8.0 ignores it.
+	LabelSet bool `json:"label_set,omitempty"`
 }
 
 // IsZero reports whether there is no record.
