@@ -43,6 +43,9 @@ type contendedKey struct {
 	contenders list.List     // in order of arrival
 	current    *turn         // nil if the latest turn has ended
 	wake       chan struct{} // a send ends one pause
+
+	streak streak
+	gapEnd time.Time // no attempt begins before then
 }
 
 // turn is an attempt to replace one revision of a key.

@@ -15,8 +15,9 @@ var errChanged = errors.New("kv: the key has changed")
 //
 // If more than eight callers on this node update the key, they take turns after a conflict, in no
 // fixed order. fn may block or call Update: a caller waits for another one's turn at most about twice
-// as long as its own last attempt took. Nodes do not take turns with each other, so a loop of updates
-// on the leader can starve the other nodes.
+// as long as its own last attempt took. While they keep winning against other nodes, they pause now and
+// then for the time of three updates, so that those get a share. Fewer callers never pause, so their
+// loops on the leader can starve the other nodes.
 //
 // Update returns the revision of the write. It blocks and fails as Set does. The key becomes permanent.
 func (s *Store) Update(ctx context.Context, key string, fn func(old []byte) ([]byte, error)) (Revision, error) {
@@ -53,9 +54,12 @@ func (u *update) run(ctx context.Context) (Revision, error) {
 }
 
 // round reads the key, and makes an attempt or skips it. The first round never skips, so a caller
-// whose function returns an error does not wait for others.
+// whose function returns an error does not wait for the turns of others.
 func (u *update) round(ctx context.Context, c contender) (revision Revision, err error) {
 	old, err := u.read(ctx)
+	for err == nil && c.awaitGap(ctx) {
+		old, err = u.read(ctx)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -65,7 +69,11 @@ func (u *update) round(ctx context.Context, c contender) (revision Revision, err
 	} else if u.retries && c.skip(ctx, turn, u.pace) {
 		return 0, errChanged
 	}
-	return u.attempt(ctx, old)
+
+	if revision, err = u.attempt(ctx, old); err == nil {
+		c.won(old.Revision, revision, u.pace)
+	}
+	return revision, err
 }
 
 // read returns the key's entry, which is zero if the key does not exist.
