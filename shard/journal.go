@@ -54,14 +54,15 @@ type Journal[State, Event any] struct {
 // meanwhile, the event stays stored.
 //
 // After each snapshot the state is what JSON has decoded from it, also on the owner that wrote it.
-// Snapshots follow as the events grow. An owner that has appended also writes one when the shard
-// drains, for two seconds at most. It writes one two seconds after the last event, at most every ten
-// seconds, if that takes at most 4 KiB or four times the bytes of the new events. It omits these two
-// kinds if they would split a shared pointer, map or slice, or clear a field with the tag `json:"-"`.
+// Snapshots follow as the events grow. An owner also writes one when the shard drains, for two seconds
+// at most. It writes one two seconds after its last event, at most every ten seconds, if that takes at
+// most 4 KiB or four times the bytes of the new events. It omits these two kinds if they would split a
+// shared pointer, map or slice, or clear a field with the tag `json:"-"`.
 //
-// The draining shards of one worker share a budget of 64 MiB of snapshots. If a drain omits its
-// snapshot, each later owner replays the events until the shard gets a new one. If that snapshot
-// fails, as in a slow cluster, only the log says so.
+// The draining shards of one worker share a budget of 64 MiB of snapshots. Those that have only
+// replayed their events come last, with a second such budget. They keep the events if the replay has
+// given other results than a [Machine] had acknowledged. If a drain omits its snapshot, the next owner
+// replays the events. If that snapshot fails, as in a slow cluster, only the log says so.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,
@@ -98,7 +99,7 @@ func Rehearsals() Option {
 
 // NoRehearsals keeps kithtest's Cluster.CheckJournals from running the function of this worker's
 // journals, and undoes an earlier [Rehearsals]. kith doctor then also has no notice when an owner skips
-// the snapshot before a move.
+// the snapshot before a move, and a replay that gives other results is a notice instead of a warning.
 func NoRehearsals() Option {
 	return func(s *Set) { s.rehearsals = journal.RehearseNever }
 }

@@ -61,6 +61,7 @@ func (s *Set) JournalAdmin() journal.Admin {
 		Count:       s.count,
 		Store:       s.journalStore(),
 		Log:         s.manager.log,
+		Rehearsals:  s.rehearsals,
 		Lock:        s.lockJournals,
 		StopWorkers: s.stopWorkers,
 	}

@@ -252,7 +252,10 @@ func TestNextOwnerReplaysNothing(t *testing.T) {
 
 			before := s.export().Version
 			time.Sleep(time.Minute)
-			if next.release(); s.export().Version != before {
+			if how != "difference" { // which has left an event for the drain
+				next.release()
+			}
+			if s.export().Version != before {
 				t.Errorf("%s: an owner without events has written", how)
 			}
 		})

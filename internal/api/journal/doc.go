@@ -63,9 +63,10 @@
 // replay.go runs the user's function under watchdog.go. journal.go and calls.go have the callers'
 // side, reads.go the reads, writer.go the goroutine, and requests.go and standstill.go the IDs.
 //
-// snapshot.go decides when the state is saved, loss.go whether it survives that, and empty_maps.go
-// helps it to. checksum.go checks real replays. On request, schedule.go takes rehearsals, recording.go
-// keeps them for a test, and rehearsal.go runs them with difference.go. report.go stores what these find.
+// snapshot.go and drain.go decide when the state is saved, loss.go whether it survives that, and
+// empty_maps.go helps it to. checksum.go checks real replays. On request, schedule.go takes rehearsals,
+// recording.go keeps them for a test, and rehearsal.go runs them with difference.go. report.go stores
+// what these find.
 //
 // admin.go works on journals without an owner: export.go, parse.go and changes.go repair one, and
 // reshard.go, census.go and former.go change the count.

@@ -113,7 +113,10 @@ func (j *Journal[State, Event]) replayed(records int) (*State, []*receipt, error
 		j.mu.Lock()
 		defer j.mu.Unlock()
 
-		j.tasks = append(j.tasks, func() { j.report(ReplayDiffers, r.differs) })
+		j.tasks = append(j.tasks, func() {
+			j.tail.differs = true
+			j.report(j.host.Rehearsals.replayKind(), r.differs)
+		})
 	}
 	return r.state, r.receipts, err
 }

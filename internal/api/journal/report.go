@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"strings"
 	"time"
@@ -32,6 +33,7 @@ type ReportKind string
 // The kinds of reports.
 const (
 	ReplayDiffers   ReportKind = "replay"
+	ReplayAccepted  ReportKind = "replay-accepted" // ReplayDiffers under RehearseNever
 	SnapshotDiffers ReportKind = "split"
 	SnapshotSkipped ReportKind = "skipped"
 	RequestReused   ReportKind = "request-id"
@@ -45,6 +47,27 @@ var formerKinds = map[ReportKind]ReportKind{"snapshot": SnapshotDiffers, "unsave
 
 // Current returns the kind by its name in this release.
 func (k ReportKind) Current() ReportKind { return cmp.Or(formerKinds[k], k) }
+
+// replayKind returns the kind of report for a replay that differs. A program that has turned
+// rehearsals off may know that its function does not repeat itself.
+func (r Rehearsals) replayKind() ReportKind {
+	if r == RehearseNever {
+		return ReplayAccepted
+	}
+	return ReplayDiffers
+}
+
+// log logs a report of this kind, with attributes that say where it is from.
+func (k ReportKind) log(log *slog.Logger, text string, where ...any) {
+	switch k {
+	case SnapshotDiffers: // which does no harm to a value that never changes
+		log.Info("a snapshot changes the state of a journal", append(where, "reason", text)...)
+	case ReplayAccepted:
+		log.Info("a replay changes the results of a journal", append(where, "reason", text)...)
+	default:
+		log.Error("the program breaks a rule of journals", append(where, "problem", text)...)
+	}
+}
 
 // Report is something about the journals of a set that an operator should know. The cluster keeps
 // the latest one of each set and kind.
@@ -108,11 +131,7 @@ func (j *Journal[State, Event]) report(kind ReportKind, text string) {
 		return
 	}
 
-	if kind == SnapshotDiffers { // which does no harm to a value that never changes
-		j.host.inform("a snapshot changes the state of a journal", text)
-	} else {
-		j.host.Log.Error("the program breaks a rule of journals", "shards", j.host.Set, "shard", j.host.Index, "problem", text)
-	}
+	kind.log(j.host.Log, text, "shards", j.host.Set, "shard", j.host.Index)
 	j.storeReport(j.host.reportOf(kind, text))
 }
 

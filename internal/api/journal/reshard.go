@@ -292,8 +292,9 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 
 // reportReplay reports a replay that differs. The reshard continues, as an owner would.
 func (a Admin) reportReplay(ctx context.Context, text string) {
-	a.Log.Error("the program breaks a rule of journals", "shards", a.Set, "problem", text)
-	_ = Report{Set: a.Set, Kind: ReplayDiffers, Text: text}.store(ctx, a.Store) // the log has it
+	kind := a.Rehearsals.replayKind()
+	kind.log(a.Log, text, "shards", a.Set)
+	_ = Report{Set: a.Set, Kind: kind, Text: text}.store(ctx, a.Store) // the log has it
 }
 
 // heirs returns the new shards that must know a request to an old one, as the first index and the

@@ -2,7 +2,6 @@ package journal
 
 import (
 	"errors"
-	"math"
 	"reflect"
 	"sync"
 	"time"
@@ -11,9 +10,9 @@ import (
 	"github.com/kith-go/kith/internal/retry"
 )
 
-// A snapshot is due when the records have grown; see isSnapshotDue. An owner that has added events
-// also saves its state early, so that the next owner need not run the function again: when the shard
-// drains, and when the journal falls idle and its events have paid for that.
+// A snapshot is due when the records have grown; see isSnapshotDue. An owner also saves its state
+// early, so that the next owner need not run the function again: when the shard drains, and when the
+// journal falls idle and the events that it has added have paid for that.
 
 const (
 	// IdleTime is how long after its last event a journal is idle.
@@ -27,9 +26,6 @@ const (
 	// Of the due snapshots of a state without pointers, only some are worth a search for shared maps.
 	inspectEvery = 32
 
-	// maxDrainTime is how long a shard that drains waits for its snapshot.
-	maxDrainTime = 2 * time.Second
-
 	// The Budget in bytes per second, and at once. Each snapshot or rehearsal counts snapshotOverhead on top.
 	idleRate, idleBurst           = 256 << 10, 4 << 20
 	drainRate, drainBurst         = 16 << 20, 64 << 20
@@ -40,7 +36,12 @@ const (
 // Budget limits the optional work of the journals of one set in a process: snapshots before they are
 // due, and rehearsals after an owner's first events. The zero value is ready. It is safe for concurrent
 // use.
-type Budget struct{ idle, drain, rehearsals bucket }
+type Budget struct {
+	idle, rehearsals bucket
+
+	added, replayed bucket // for the drains of journals with and without new events
+	order           drainOrder
+}
 
 // bucket is a leaky bucket of bytes.
 type bucket struct {
@@ -70,6 +71,10 @@ type tail struct {
 	unsaved bool          // it has added events
 	took    time.Duration // to apply them
 	spent   int           // bytes of records that have paid for a snapshot that was then skipped
+
+	// differs means that a replay has given other results than were acknowledged. As long as the
+	// events stay, the former program can come back to its state.
+	differs bool
 
 	sum    checksum // of the results of the last record
 	summed bool     // the next record gets sum
@@ -239,42 +244,6 @@ func (j *Journal[State, Event]) checkIdle() {
 		}
 	}
 	j.awaitIdle(max(time.Until(j.nextSave), retry.Jitter(IdleTime)))
-}
-
-// drain is Guard.Drain.
-func (j *Journal[State, Event]) drain(limit time.Duration) {
-	slow, done := "encoding the state is too slow for a drain", make(chan struct{})
-	j.assign(func() {
-		defer close(done)
-
-		// The snapshot would hide a mistake from a short test.
-		if j.recording != nil && j.schedule.events < firstEvents && j.idleAt != j.schedule.events {
-			j.rehearse(maxEarlyRehearsal)
-		}
-
-		switch {
-		case !j.tail.unsaved:
-		case j.encodeTime >= limit:
-			j.host.reportSkipped(slow, limit)
-		case !j.host.Budget.drain.take(j.snapshotSize(), drainRate, drainBurst):
-			j.host.reportSkipped("the states of its worker are too large for a drain", limit)
-		default:
-			if skipped, _ := j.save(math.MaxInt); skipped != "" {
-				j.host.reportSkipped(skipped, limit)
-			}
-		}
-	})
-
-	select {
-	case <-done:
-	case <-j.host.Context.Done():
-	case <-time.After(limit):
-		if since := j.encodingSince.Load(); since != nil && time.Since(*since) > limit/2 {
-			j.host.reportSkipped(slow, limit/4)
-		} else { // a slow cluster has its own findings, which end with their cause
-			j.host.inform("handing a journal over without a snapshot", "it takes longer than "+limit.String())
-		}
-	}
 }
 
 // replace writes a snapshot, and continues with the state that was decoded from it. JSON does not

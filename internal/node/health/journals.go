@@ -8,6 +8,8 @@ import (
 var (
 	// The function of a journal gives another state or result when it runs again.
 	journalReplay = kind{"journal-replay", warning, aboutNodes, 0}
+	// A replay has given other results, in a program that passes shard.NoRehearsals.
+	journalReplayAccepted = kind{"journal-replay-accepted", notice, aboutNodes, 0}
 	// A snapshot changes the state of a journal, for example because the state has a shared pointer.
 	journalSnapshot = kind{"journal-snapshot", notice, aboutNodes, 0}
 	// An owner cannot save the state of a journal before a move, so the next owner replays events.
@@ -30,6 +32,8 @@ func (d *diagnosis) journals(reports []journal.Report) {
 		switch r.Kind.Current() {
 		case journal.ReplayDiffers:
 			add(journalReplay, "check the data, and make the function depend only on the state and the event, not on its version, a clock, chance or the order of a map")
+		case journal.ReplayAccepted:
+			add(journalReplayAccepted, "check the data unless you expect that")
 		case journal.SnapshotDiffers:
 			add(journalSnapshot, "store each value once, in a field that JSON keeps")
 		case journal.SnapshotSkipped:
