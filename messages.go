@@ -70,6 +70,8 @@ func (n *Node) HandleStream(subject string, fn transport.StreamHandler, opts ...
 }
 
 // Unhandle removes the handler of a subject. Calls in progress continue. It does not block.
+//
+// Do not call it before [Node.Leave]: messages from Send would still arrive, and be lost.
 func (n *Node) Unhandle(subject string) { n.messages.Unhandle(subject) }
 
 // OpenStream opens a stream to a peer's handler: bytes in both directions, in order, with

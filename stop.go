@@ -71,6 +71,10 @@ func (n *Node) Close() error {
 // Leave finishes the work in progress, leaves the cluster and closes the node. Other nodes see this
 // one as left, not failed. It stays in the peers list and can start again; see also [Node.Retire].
 //
+// Stop a program in this order: drain its HTTP servers, call Leave, and only then end what its
+// handlers need, such as workers and databases. Do not call Unhandle or end the context of Lead
+// before. Leave logs how many messages from [Node.Send] it has accepted but not handled.
+//
 //  1. [Node.CheckReady] fails. The node removes the instances of its services, then drains its
 //     shards and hands them over; see shard.Set.Run.
 //  2. New requests fail with transport.ErrUnreachable and the outcome [NotDone], so that callers ask
@@ -119,7 +123,8 @@ func (n *Node) DrainTimeout() time.Duration { return n.cfg.DrainTimeout }
 
 // leave is the sequence of an orderly stop.
 func (n *Node) leave(ctx context.Context, retires bool) error {
-	n.leaving.Store(true)
+	first := !n.leaving.Swap(true)
+	failedBefore := n.messages.OneWayStats().Failed
 	ctx, cancel := outlastHolder(ctx)
 	defer cancel()
 	steps := drain.NewOvertime(ctx)
@@ -155,6 +160,10 @@ func (n *Node) leave(ctx context.Context, retires bool) error {
 	})
 
 	n.shutDown(ErrClosed, 0)
+	if first {
+		n.logUnhandled(failedBefore)
+	}
+
 	patience := max(handlerPatience-max(time.Since(drained), 0), slowStop)
 	lateHandlers := steps.RunUntil(closeOvertime, time.Now().Add(patience), n.awaitProgram)
 	return errors.Join(raftErr, cmp.Or(lateShards, lateWork, gossipErr, lateMessages, lateHandlers), n.closeErr)

@@ -28,6 +28,15 @@ func (n *Node) drainMessages(ctx context.Context) {
 	}
 }
 
+// logUnhandled logs the one-way messages that a stop has lost, given the count of failed ones at its
+// start. The message port must be closed.
+func (n *Node) logUnhandled(failedBefore int64) {
+	if lost := n.messages.OneWayStats().Unhandled - failedBefore; lost > 0 {
+		n.log.Warn("accepted messages were not handled during the stop", "messages", lost,
+			"remedy", "keep handlers and their consumers running until Leave returns, and outside Lead; if they are slow, raise DrainTimeout")
+	}
+}
+
 // endLateSession ends the session that the handlers of such messages may have opened.
 func (n *Node) endLateSession(ctx context.Context) {
 	if !n.lateCalls.Used() {

@@ -206,7 +206,9 @@ func newService(m *Messenger, subject string, h Handler, stream StreamHandler, o
 	return s
 }
 
-func (s *service) isBuiltin() bool { return strings.HasPrefix(s.subject, "kith.") }
+func (s *service) isBuiltin() bool { return isBuiltinSubject(s.subject) }
+
+func isBuiltinSubject(subject string) bool { return strings.HasPrefix(subject, "kith.") }
 
 // start runs a call now, queues it, or refuses it.
 func (s *service) start(c *call) {

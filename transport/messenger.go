@@ -124,6 +124,7 @@ type Messenger struct {
 	inbound  atomic.Int64  // bytes of requests that wait for handlers or are processed
 	rejected atomic.Uint64 // see Stats.Refused
 	dropped  atomic.Uint64 // see Stats.Dropped
+	oneWay   oneWayCounters
 
 	services    services
 	workers     workerPool

@@ -51,6 +51,10 @@ func (c *peerConn) serveRequest(h head, body []byte) error {
 	}
 	s := c.m.services.find(h.subject)
 	if s == nil || s.handler == nil {
+		if h.id == 0 {
+			c.m.oneWay.begin(string(h.subject))
+			c.m.oneWay.end(string(h.subject), false)
+		}
 		c.refuse(kindError, h.id, statusNoHandler, "")
 		return nil
 	}
@@ -66,6 +70,8 @@ func (c *peerConn) serveRequest(h head, body []byte) error {
 		if err := c.serving.add(r.id, r, math.MaxInt); err != nil {
 			return err // no request runs twice
 		}
+	} else {
+		c.m.oneWay.begin(s.subject)
 	}
 	if limit := c.m.config.Limits.Inbound; c.m.inbound.Add(r.size) > int64(limit) && r.size > 0 {
 		r.refuse(statusOverloaded, fmt.Sprintf("more than %d bytes of requests are waiting", limit))
@@ -87,6 +93,9 @@ func (c *peerConn) refuse(answer kind, id uint64, s status, text string) {
 // refuse ends a call whose handler did not run.
 func (c *call) refuse(s status, text string) {
 	c.service.refused.Add(1)
+	if c.isOneWay() {
+		c.conn.m.oneWay.end(c.service.subject, false)
+	}
 	c.release()
 	if c.stream == nil {
 		c.conn.refuse(kindError, c.id, s, text)
@@ -147,6 +156,8 @@ func (c *call) run() {
 			_ = c.stream.Close()
 		case c.id != 0:
 			c.answer(reply, err)
+		default:
+			s.m.oneWay.end(s.subject, err == nil && s.m.handlers.Err() == nil)
 		}
 		c.end()
 	}()
