@@ -164,19 +164,24 @@ func ExampleNode_Lock() {
 // one takes over.
 func ExampleNode_Group_lead() {
 	node := startSolo()
-	defer node.Leave(context.Background())
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
+	signaled, stop := context.WithCancel(context.Background())
 
-	err := node.Group("mailer").Lead(ctx, 1, func(ctx context.Context) error {
-		fmt.Println(node.Name(), "leads")
-		stop() // in a program, a signal does this
+	ended := make(chan error, 1)
+	go func() {
+		defer stop()
+		ended <- node.Group("mailer").Lead(context.Background(), 1, func(ctx context.Context) error {
+			fmt.Println(node.Name(), "leads")
+			stop() // in a program, a signal does this
 
-		<-ctx.Done() // do the leader's work until ctx ends
-		fmt.Println(node.Name(), "stops")
-		return nil
-	})
-	if err != nil && !errors.Is(err, context.Canceled) {
+			<-ctx.Done() // do the leader's work until ctx ends
+			fmt.Println(node.Name(), "stops")
+			return nil
+		})
+	}()
+
+	<-signaled.Done()
+	node.Leave(context.Background()) // finishes running requests, and then ends Lead
+	if err := <-ended; !errors.Is(err, kith.ErrClosed) {
 		log.Fatal(err)
 	}
 	// Output:

@@ -28,6 +28,9 @@ const (
 // A function that runs on for ten seconds, and longer than that timeout, is reported
 // as the finding work-not-stopped.
 //
+// To stop a program, call Node.Leave while Lead runs, which then returns kith.ErrClosed. Do not let a
+// signal end ctx: running requests would lose their leader.
+//
 // If the position is lost while fn runs, because the session ended or because of Revoke, Lead waits until fn returns, whatever it
 // returns, and begins again. It never runs fn twice at the same time. While the node has lost its state or is removed from the cluster,
 // Lead waits until it is a member again.

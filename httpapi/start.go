@@ -50,8 +50,8 @@ type Server struct {
 // that is removed when the server ends. Start one server per node.
 //
 // Start returns when the server listens; the cluster need not be ready. ctx bounds Start only. The
-// server runs until [Server.Close], or until the node ends. Close it before the node leaves, so
-// that requests in progress can finish.
+// server runs until [Server.Close], or until the node ends. Call [Server.Drain] or Close before the
+// node leaves, so that requests in progress can finish.
 //
 // Errors are a [*ConfigError], which may match [ErrExposed] or [kith.ErrInUse], or say that there
 // is no directory for the token. After an error nothing keeps running.

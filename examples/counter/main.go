@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -45,7 +46,7 @@ func run(ctx context.Context, cfg kith.Config, listen, health string) error {
 	if err != nil {
 		return err
 	}
-	defer node.Leave(context.Background())
+	defer node.Close()
 
 	// This serves the probes, and lets the kith command in the container find the node.
 	api, err := httpapi.Start(ctx, node, httpapi.Config{HealthAddr: health})
@@ -57,16 +58,16 @@ func run(ctx context.Context, cfg kith.Config, listen, health string) error {
 	server := &http.Server{Addr: listen, Handler: newHandler(node), ReadTimeout: requestTimeout}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
-	defer server.Shutdown(context.Background()) // requests finish before the node leaves
 
 	select {
 	case <-ctx.Done():
-		return nil
 	case <-node.Context().Done():
 		return context.Cause(node.Context())
-	case err := <-failed:
-		return err
+	case err = <-failed:
 	}
+
+	// HTTP drains first, and then the node leaves. The probes are served until the end.
+	return errors.Join(err, api.Drain(), server.Shutdown(context.Background()), node.Leave(context.Background()))
 }
 
 func newHandler(node *kith.Node) http.Handler {

@@ -36,11 +36,11 @@ func main() {
 		log.Print(err)
 		return
 	}
-	jobs, err := cron.Add(ctx, node, *schedule, "report", nil)
-	if err != nil {
+
+	// Leave ends the schedule, after a running report. The signal would cancel that report.
+	if _, err := cron.Add(context.Background(), node, *schedule, "report", nil); err != nil {
 		log.Print(err)
 		return
 	}
-	defer jobs.Stop()
 	<-ctx.Done()
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/signal"
 	"strings"
-	"sync"
 	"syscall"
 
 	"github.com/kith-go/kith"
@@ -31,21 +30,20 @@ func main() {
 	defer node.Leave(context.Background())
 
 	db := node.Group("db")
-	var watch sync.WaitGroup
-	watch.Go(func() {
-		for view, err := range db.Watch(ctx) {
-			if err != nil {
-				log.Print(err)
-				return
-			}
-			fmt.Println("db:", inOrder(view.Members))
+	go func() { // Leave ends Lead; the signal does not
+		defer stop()
+		if err := db.Lead(context.Background(), 1, master); err != nil && ctx.Err() == nil {
+			log.Print(err)
 		}
-	})
-	if err := db.Lead(ctx, 1, master); err != nil && ctx.Err() == nil {
-		log.Print(err)
+	}()
+
+	for view, err := range db.Watch(ctx) {
+		if err != nil {
+			log.Print(err)
+			return
+		}
+		fmt.Println("db:", inOrder(view.Members))
 	}
-	stop() // ends the watch
-	watch.Wait()
 }
 
 // master runs on one replica at a time: ctx ends before another replica becomes the master.

@@ -8,6 +8,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -47,7 +48,7 @@ func run(ctx context.Context, cfg kith.Config, health string) error {
 	if err != nil {
 		return err
 	}
-	defer node.Leave(context.Background())
+	defer node.Close()
 
 	// With the API, "kith status" and "kith doctor" work in every pod.
 	api, err := httpapi.Start(ctx, node, httpapi.Config{HealthAddr: health})
@@ -56,19 +57,24 @@ func run(ctx context.Context, cfg kith.Config, health string) error {
 	}
 	defer api.Close()
 
+	failed := make(chan error, 1)
 	if cfg.Observer {
 		fmt.Println(node.Name(), "is an observer")
 		service := node.Group("service")
-		return service.Lead(ctx, 1, func(ctx context.Context) error { return countReplicas(ctx, service) })
+		go func() { // Leave ends Lead; the signal does not
+			failed <- service.Lead(context.Background(), 1, func(ctx context.Context) error { return countReplicas(ctx, service) })
+		}()
+	} else {
+		fmt.Println(node.Name(), "is a voter")
 	}
 
-	fmt.Println(node.Name(), "is a voter")
 	select {
 	case <-ctx.Done():
-		return nil
 	case <-node.Context().Done():
 		return context.Cause(node.Context())
+	case err = <-failed:
 	}
+	return errors.Join(err, api.Drain(), node.Leave(context.Background()))
 }
 
 // countReplicas runs on one observer at a time. If that one is killed, the next takes over.

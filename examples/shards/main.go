@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/shard"
@@ -45,14 +46,24 @@ func main() {
 		owner, _ := visits.Owner(key) // no name if the shard has just moved
 		fmt.Fprintf(w, "%d on %s\n", count, owner.Node)
 	})
+
+	server := &http.Server{Addr: *addr}
 	go func() {
-		log.Print(http.ListenAndServe(*addr, nil))
+		log.Print(server.ListenAndServe())
 		stop() // log.Fatal would skip Leave
 	}()
+	go func() { // Leave ends Run; the signal does not
+		defer stop()
+		if err := visits.Run(context.Background(), own); err != nil {
+			log.Print(err)
+		}
+	}()
+	<-ctx.Done()
 
-	if err := visits.Run(ctx, own); err != nil {
-		log.Print(err)
-	}
+	// Requests finish first. Then the deferred Leave hands the shards over.
+	draining, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	server.Shutdown(draining)
 }
 
 // counts is the state of a shard: the visits of each of its keys.

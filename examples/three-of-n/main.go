@@ -9,7 +9,6 @@ import (
 	"log"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 
 	"github.com/kith-go/kith"
@@ -32,23 +31,22 @@ func main() {
 	defer node.Leave(context.Background())
 
 	api := node.Group("api")
-	var watch sync.WaitGroup
-	watch.Go(func() {
-		for view, err := range api.Watch(ctx) {
-			if err != nil {
-				log.Print(err)
-				return
-			}
-			members := view.Members
-			working := min(workers, len(members))
-			fmt.Println("working:", names(members[:working]), "waiting:", names(members[working:]))
+	go func() { // Leave ends Lead; the signal does not
+		defer stop()
+		if err := api.Lead(context.Background(), workers, work); err != nil && ctx.Err() == nil {
+			log.Print(err)
 		}
-	})
-	if err := api.Lead(ctx, workers, work); err != nil && ctx.Err() == nil {
-		log.Print(err)
+	}()
+
+	for view, err := range api.Watch(ctx) {
+		if err != nil {
+			log.Print(err)
+			return
+		}
+		members := view.Members
+		working := min(workers, len(members))
+		fmt.Println("working:", names(members[:working]), "waiting:", names(members[working:]))
 	}
-	stop() // ends the watch
-	watch.Wait()
 }
 
 // work runs on three replicas at a time: ctx ends before another replica takes over. A replica

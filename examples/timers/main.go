@@ -49,14 +49,24 @@ func main() {
 	http.HandleFunc("DELETE /{id}", func(w http.ResponseWriter, r *http.Request) {
 		forward(w, r, set, event{Cancel: r.PathValue("id")})
 	})
+
+	server := &http.Server{Addr: *addr}
 	go func() {
-		log.Print(http.ListenAndServe(*addr, nil))
+		log.Print(server.ListenAndServe())
 		stop() // log.Fatal would skip Leave
 	}()
+	go func() { // Leave ends Run; the signal does not
+		defer stop()
+		if err := set.Run(context.Background(), own); err != nil {
+			log.Print(err)
+		}
+	}()
+	<-ctx.Done()
 
-	if err := set.Run(ctx, own); err != nil {
-		log.Print(err)
-	}
+	// Requests finish first. Then the deferred Leave hands the shards over.
+	draining, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	server.Shutdown(draining)
 }
 
 // forward sends an event to the owner of the request's timer, and replies with the owner's name.

@@ -9,11 +9,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
@@ -97,31 +95,4 @@ func get(t *testing.T, url, token string) (code int, body string) {
 
 	text, _ := io.ReadAll(resp.Body)
 	return resp.StatusCode, string(text)
-}
-
-// TestEmbeddingProgram runs the program of docs/embedding.md as a cluster of one, and stops it.
-func TestEmbeddingProgram(t *testing.T) {
-	long.Test(t)
-	program := build(t, firstBlock(t, "docs/embedding.md", "go", "package "))
-	dir, health := t.TempDir(), ports.Addr(t)
-
-	list := `{"replicas": [{"pid": 1, "name": "alpha", "ip_address": "127.0.0.1", "port": ` + fmt.Sprint(ports.Reserve(t)) + `}]}`
-	if err := os.WriteFile(filepath.Join(dir, "peers.json"), []byte(list), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	env := []string{"STATE_DIRECTORY=" + t.TempDir(), "KITH_KEY_FILE="}
-	l := start(t, dir, env, program, "-peers", "peers.json", "-dir", "state", "-health", health)
-	wait.Until(t, "the program leads", func() bool { return l.contains("INFO leading") })
-
-	for _, path := range []string{"/livez", "/readyz", "/metrics"} {
-		wait.Until(t, path+" replies 200", func() bool {
-			code, _ := get(t, "http://"+health+path, "")
-			return code == http.StatusOK
-		})
-	}
-
-	l.Signal(syscall.SIGTERM)
-	if err := l.Wait(); err != nil {
-		t.Errorf("after SIGTERM: %v", err)
-	}
 }

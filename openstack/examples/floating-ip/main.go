@@ -42,13 +42,17 @@ func main() {
 	fmt.Printf("%s is ready\n", node.Name())
 
 	ip := cluster.FloatingIP{Client: client, Address: *address}
-	err = ip.Lead(ctx, node, "web", func(ctx context.Context) error {
-		fmt.Printf("%s serves at %s\n", node.Name(), *address)
-		<-ctx.Done() // a real service works here
-		fmt.Printf("%s has stopped\n", node.Name())
-		return nil
-	})
-	if err != nil && ctx.Err() == nil {
-		log.Print(err)
-	}
+	go func() { // Leave ends Lead; the signal does not
+		defer stop()
+		err := ip.Lead(context.Background(), node, "web", func(ctx context.Context) error {
+			fmt.Printf("%s serves at %s\n", node.Name(), *address)
+			<-ctx.Done() // a real service works here
+			fmt.Printf("%s has stopped\n", node.Name())
+			return nil
+		})
+		if err != nil && ctx.Err() == nil {
+			log.Print(err)
+		}
+	}()
+	<-ctx.Done()
 }

@@ -1,0 +1,131 @@
+package docs
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/transport"
+)
+
+// TestEmbeddingProgram rolls out three replicas of the program of docs/embedding.md. Each stops while
+// it leads, and gets requests and one-way messages meanwhile.
+func TestEmbeddingProgram(t *testing.T) {
+	long.Test(t)
+	// The replicas share a machine, so they need names.
+	source := firstBlock(t, "docs/embedding.md", "go", "package ")
+	program := build(t, strings.Replace(source, "kith.Config{", `kith.Config{Name: os.Getenv("NAME"), `, 1))
+
+	dir, key, names := t.TempDir(), kith.NewKey(), []string{"alpha", "bravo", "charlie"}
+	var entries []string
+	for i, name := range names {
+		entries = append(entries, fmt.Sprintf(`{"pid": %d, "name": %q, "ip_address": "127.0.0.1", "port": %d}`, i+1, name, ports.Reserve(t)))
+	}
+	for file, text := range map[string]string{"key": key, "peers.json": `{"replicas": [` + strings.Join(entries, ",") + `]}`} {
+		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	replicas, health := map[string]*log{}, map[string]string{}
+	deploy := func(names ...string) {
+		for _, name := range names {
+			env := []string{"NAME=" + name, "STATE_DIRECTORY=" + t.TempDir(), "KITH_KEY_FILE="}
+			health[name] = ports.Addr(t)
+			replicas[name] = start(t, dir, env, program, "-peers", "peers.json", "-dir", name, "-health", health[name])
+		}
+		for _, name := range names {
+			awaitProbes(t, health[name])
+		}
+	}
+	deploy(names...)
+
+	caller, err := kith.Start(t.Context(), kith.Config{
+		Observer:  true,
+		PeersPath: filepath.Join(dir, "peers.json"),
+		Key:       key,
+		Logger:    slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer caller.Close()
+
+	for range names {
+		var name string
+		wait.NoError(t, func() error {
+			reply, err := caller.Call(t.Context(), "order", nil, transport.LeaderOf("service"), transport.FailFast())
+			name = reply.Peer
+			return err
+		})
+		stopUnderLoad(t, caller, name, replicas[name])
+		deploy(name)
+	}
+}
+
+func awaitProbes(t *testing.T, addr string) {
+	t.Helper()
+	for _, path := range []string{"/livez", "/readyz", "/metrics"} {
+		wait.Until(t, path+" replies 200", func() bool {
+			reply, err := http.Get("http://" + addr + path)
+			return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
+		})
+	}
+}
+
+// stopUnderLoad stops a replica. No request may fail, and it must consume each message that Send accepts.
+func stopUnderLoad(t *testing.T, caller *kith.Node, name string, replica *log) {
+	t.Helper()
+	var load sync.WaitGroup
+	defer load.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	var orders atomic.Int64
+	for range 8 {
+		load.Go(func() {
+			for ; ctx.Err() == nil; orders.Add(1) {
+				if _, err := caller.Call(ctx, "order", nil, transport.LeaderOf("service")); err != nil && ctx.Err() == nil {
+					t.Errorf("while %s stops: %v", name, err)
+					return
+				}
+			}
+		})
+	}
+
+	var accepted []string
+	load.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			if caller.Send(ctx, name, "event", fmt.Append(nil, i)) == nil {
+				accepted = append(accepted, fmt.Sprintf("consumed event=%d\n", i))
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+
+	wait.Until(t, "the load arrives", func() bool { return orders.Load() > 8 && replica.contains("consumed") })
+	replica.Signal(syscall.SIGTERM)
+	if code := replica.AwaitExit(t); code != 0 {
+		t.Errorf("%s exits with code %d after SIGTERM", name, code)
+	}
+	cancel()
+	load.Wait()
+
+	if lost := slices.DeleteFunc(accepted, replica.contains); len(lost) > 0 || replica.contains("were not handled") {
+		t.Errorf("%s has lost messages, or logs that; these lines are missing: %q", name, lost)
+	}
+}
