@@ -42,6 +42,7 @@ func TestJournalFollowsItsShard(t *testing.T) {
 		if took := time.Since(began); took != 0 {
 			t.Errorf("loading took %v", took)
 		}
+		third.crash() // a drain would write
 	})
 }
 
