@@ -18,7 +18,8 @@ import (
 
 var previousTests = flag.String("previous.tests", "", "the `commit` whose tests TestPrevious runs")
 
-// differencesFile lists the tests of the latest release that fail with the source, and why they must.
+// differencesFile lists the tests of the latest release that fail with the source, the figures of
+// programs that are worse than at a release, and the reasons.
 const differencesFile = "testdata/differences.txt"
 
 // nodeTests has most tests of package kith. Only its short tests run: the long ones are mainly random
@@ -49,7 +50,7 @@ func TestPrevious(t *testing.T) {
 		replaceTests(t, filepath.Join(root, dir), filepath.Join(release, dir))
 	}
 	for dir := range listed {
-		if !slices.Contains(dirs, dir) {
+		if !slices.Contains(dirs, dir) && !strings.HasPrefix(dir, programsAt) {
 			t.Errorf("%s lists %s, which has no such tests in the release", differencesFile, dir)
 		}
 	}

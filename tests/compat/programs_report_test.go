@@ -18,6 +18,7 @@ type report struct {
 	Mean, Slowest          time.Duration
 	Takeover, Stop         time.Duration
 	Sent, Written, Applied int64
+	Lost                   int64
 	Findings               []string
 }
 
@@ -32,9 +33,11 @@ func (r report) failure() string {
 	return ""
 }
 
-// regressions returns the figures in which now is worse than before, with their values. A program
-// that did not work before has none. The margins cover the order of goroutines and the phases of
-// timers, which differ from run to run.
+// regressions returns the figures in which now is worse than before, by their names in
+// testdata/README.md, with their values.
+//
+// A program that did not work before has none. The margins cover the order of goroutines and the
+// phases of timers, which differ from run to run.
 func regressions(before, now report) map[string]string {
 	worse := map[string]string{}
 	if before.failure() != "" {
@@ -46,10 +49,10 @@ func regressions(before, now report) map[string]string {
 			worse[figure] = fmt.Sprintf("%v instead of %v", now, before)
 		}
 	}
-	took("the mean time of a call", before.Mean, now.Mean, 1.5, 10*time.Millisecond)
-	took("the slowest call", before.Slowest, now.Slowest, 2, time.Second)
-	took("the time of a takeover", before.Takeover, now.Takeover, 1.5, 100*time.Millisecond)
-	took("the time of a stop", before.Stop, now.Stop, 1.5, time.Second)
+	took("mean", before.Mean, now.Mean, 1.5, 10*time.Millisecond)
+	took("slowest", before.Slowest, now.Slowest, 2, time.Second)
+	took("takeover", before.Takeover, now.Takeover, 1.5, 100*time.Millisecond)
+	took("stop", before.Stop, now.Stop, 1.5, time.Second)
 
 	// A program that completes more calls may spend more.
 	more := max(1, float64(now.Done)/float64(before.Done))
@@ -58,12 +61,13 @@ func regressions(before, now report) map[string]string {
 			worse[figure] = fmt.Sprintf("%d instead of %d", now, before)
 		}
 	}
-	cost("the number of bytes sent", before.Sent, now.Sent, 1.5, 64<<10)
-	cost("the number of bytes written", before.Written, now.Written, 1.5, 64<<10)
-	cost("the number of calls of the program's function", before.Applied, now.Applied, 1.2, 2)
+	cost("sent", before.Sent, now.Sent, 1.5, 64<<10)
+	cost("written", before.Written, now.Written, 1.5, 64<<10)
+	cost("applied", before.Applied, now.Applied, 1.2, 2)
+	cost("lost", before.Lost, now.Lost, 1.5, 2)
 
 	if len(before.Findings) == 0 && len(now.Findings) > 0 {
-		worse["the exit code of kith doctor"] = strings.Join(now.Findings, "; ")
+		worse["doctor"] = strings.Join(now.Findings, "; ")
 	}
 	return worse
 }
@@ -75,16 +79,17 @@ func TestRegressions(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		change func(before, now *report)
-		want   string // part of the only figure that is worse
+		want   string // the only figure that is worse
 	}{
 		"noise":                 {func(_, r *report) { r.Mean, r.Takeover, r.Sent = 25*time.Millisecond, 30*time.Millisecond, 1200<<10 }, ""},
-		"slow calls":            {func(_, r *report) { r.Mean *= 3 }, "mean time"},
+		"slow calls":            {func(_, r *report) { r.Mean *= 3 }, "mean"},
 		"one slow call":         {func(_, r *report) { r.Slowest *= 4 }, "slowest"},
 		"takeover by the TTL":   {func(_, r *report) { r.Takeover = 5 * time.Second }, "takeover"},
 		"slow stop":             {func(_, r *report) { r.Stop *= 5 }, "stop"},
 		"more traffic":          {func(_, r *report) { r.Sent *= 2 }, "sent"},
 		"more writes":           {func(_, r *report) { r.Written *= 2 }, "written"},
-		"events run twice":      {func(_, r *report) { r.Applied *= 2 }, "function"},
+		"events run twice":      {func(_, r *report) { r.Applied *= 2 }, "applied"},
+		"lost messages":         {func(_, r *report) { r.Lost = 50 }, "lost"},
 		"costs of more calls":   {func(_, r *report) { r.Done, r.Sent, r.Written, r.Applied = 200, 2<<20, 2<<20, 200 }, ""},
 		"new finding":           {func(_, r *report) { r.Findings = []string{"a"} }, "doctor"},
 		"doctor failed before":  {func(old, r *report) { old.Findings, r.Findings = []string{"a"}, []string{"b"} }, ""},
@@ -95,7 +100,7 @@ func TestRegressions(t *testing.T) {
 			c.change(&before, &now)
 
 			got := slices.Collect(maps.Keys(regressions(before, now)))
-			if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || !strings.Contains(got[0], c.want)) {
+			if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || got[0] != c.want) {
 				t.Errorf("worse: %q, want %q", got, c.want)
 			}
 		})

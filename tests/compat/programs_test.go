@@ -7,11 +7,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +17,7 @@ import (
 )
 
 var (
-	programReleases = flag.String("programs.releases", "e499a810 5443d264", "the `commits` with which TestPrograms compares")
+	programReleases = flag.String("programs.releases", "e499a810 143fa573", "the `commits` with which TestPrograms compares")
 	programCommit   = flag.String("programs.commit", "", "the `commit` that TestPrograms checks; default: the source")
 	programTrials   = flag.Int("programs.trials", 1, "run each program at least `n` times, to see how much it varies")
 )
@@ -29,7 +27,8 @@ var (
 const decidingTrials = 7
 
 // TestPrograms runs the same ordinary programs on earlier releases and on the source. Each must
-// work on the source, about as fast and as cheaply as on each release on which it works.
+// work on the source, about as fast and as cheaply as on each release on which it works,
+// except for the figures in differencesFile.
 func TestPrograms(t *testing.T) {
 	long.Test(t)
 	checked := buildSuite(t, *programCommit)
@@ -38,24 +37,23 @@ func TestPrograms(t *testing.T) {
 		releases = append(releases, buildSuite(t, commit))
 	}
 
-	for test := range strings.FieldsSeq(runIn(t, ".", checked.binary, "-test.list=^Test")) {
+	tests := strings.Fields(runIn(t, ".", checked.binary, "-test.list=^Test"))
+	accepted := acceptedDifferences(t, tests, releases)
+	for _, test := range tests {
 		t.Run(strings.TrimPrefix(test, "Test"), func(t *testing.T) {
 			t.Parallel()
 
-			seen := map[string][]string{} // the details of each regression, one for each trial
-			trials := 0
-			for ; trials < *programTrials || len(seen) > 0 && trials < decidingTrials; trials++ {
-				for what, details := range trial(t, test, checked, releases) {
-					seen[what] = append(seen[what], details)
-				}
+			y := tally{accepted: accepted[test], seen: map[string][]string{}}
+			for y.trials < *programTrials || !y.isClean() && y.trials < decidingTrials {
+				y.add(trial(t, test, checked, releases))
 			}
 
-			for _, what := range slices.Sorted(maps.Keys(seen)) {
-				say := t.Logf
-				if len(seen[what]) > trials/2 {
-					say = t.Errorf
-				}
-				say("in %d of %d runs, %s: %s", len(seen[what]), trials, what, seen[what][0])
+			faults, notes := y.judge()
+			for _, note := range notes {
+				t.Log(note)
+			}
+			for _, fault := range faults {
+				t.Error(fault)
 			}
 		})
 	}
@@ -63,10 +61,10 @@ func TestPrograms(t *testing.T) {
 
 // trial runs a program once with each version. It returns the details of each regression.
 func trial(t *testing.T, test string, checked suite, releases []suite) map[string]string {
-	now := checked.run(t, test)
+	now := checked.run(t, test, releases...)
 	if failure := now.failure(); failure != "" {
 		for _, release := range releases {
-			if release.run(t, test).failure() == "" {
+			if release.run(t, test, release).failure() == "" {
 				failure += "; it works at " + release.version
 			}
 		}
@@ -75,8 +73,8 @@ func trial(t *testing.T, test string, checked suite, releases []suite) map[strin
 
 	found := map[string]string{}
 	for _, release := range releases {
-		for figure, details := range regressions(release.run(t, test), now) {
-			found[figure+" is worse than at "+release.version] = details
+		for figure, details := range regressions(release.run(t, test, release), now) {
+			found[worseThan(release.version, figure)] = details
 		}
 	}
 	return found
@@ -144,13 +142,24 @@ func checkOut(t *testing.T, commit string, paths ...string) string {
 	return dir
 }
 
-// run runs one program in a process of its own, and returns its report.
-func (s suite) run(t *testing.T, test string) report {
+// run runs one program in a process of its own, and returns its report. A program that upgrades begins
+// with the state of each former version.
+func (s suite) run(t *testing.T, test string, former ...suite) report {
 	t.Helper()
+	args := []string{s.binary, "-test.run=^" + test + "$", "-test.timeout=5m"}
+	if strings.HasPrefix(test, hostPrefix) {
+		args = onHost(t, args)
+	}
+	var binaries []string
+	for _, release := range former {
+		binaries = append(binaries, release.binary)
+	}
+
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), s.binary, "-test.run=^"+test+"$", "-test.timeout=5m")
+	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	// Virtual time is cheaper and varies less with one processor.
 	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "TMPDIR=" + os.TempDir(), "GOMAXPROCS=1", "GOGC=400"}
+	cmd.Env = append(cmd.Env, "PROGRAMS_RELEASES="+strings.Join(binaries, ":"))
 
 	var r report
 	output, err := cmd.CombinedOutput()

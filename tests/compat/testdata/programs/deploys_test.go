@@ -111,7 +111,7 @@ func TestLeaderSavesBesideLongPoll(t *testing.T) {
 		})
 		time.Sleep(time.Second)
 
-		p.Leave("bravo") // not timed: the handler uses up its head start, which 0.7.0 does not give
+		p.takeover(func() { p.leave("bravo") }, p.succeed)
 		p.check(<-saved)
 		p.restart("bravo")
 	})
@@ -133,7 +133,7 @@ func TestLeaderSavesAfterSignal(t *testing.T) {
 
 		signaled, cancel := context.WithCancel(p.t.Context())
 		cancel()
-		p.Node("bravo").Leave(signaled)
+		p.timeStop(func() { p.Node("bravo").Leave(signaled) })
 		p.check(<-saved)
 		p.restart("bravo")
 	})
@@ -310,6 +310,49 @@ func TestSentOrdersAreStoredUnderLocks(t *testing.T) {
 			}
 			defer held.Release(ctx)
 			return setKey(ctx, node, key)
+		})
+	})
+}
+
+// consume sends one-way messages to a consumer on bravo, and reports how many are lost. stop must end
+// the consumer and make bravo leave.
+func (p *program) consume(stop func(endConsumer func())) {
+	consuming, endConsumer := context.WithCancel(p.t.Context())
+	defer endConsumer()
+	p.must(p.Node("bravo").Handle("order", handler(func(context.Context) error {
+		if consuming.Err() == nil {
+			p.note(func(r *report) { r.Lost-- })
+		}
+		return consuming.Err()
+	})))
+
+	stopSending := p.pool(1, time.Minute, func(ctx context.Context, _ int) error {
+		if p.Node("charlie").Send(ctx, "bravo", "order", nil, transport.FailFast()) == nil {
+			p.note(func(r *report) { r.Lost++ })
+		}
+		return nil
+	})
+	time.Sleep(time.Second)
+	stop(endConsumer)
+	stopSending()
+	p.restart("bravo")
+}
+
+func TestConsumerEndsAfterLeave(t *testing.T) {
+	run(t, func(p *program) {
+		p.consume(func(endConsumer func()) {
+			p.leave("bravo")
+			endConsumer()
+		})
+	})
+}
+
+// This is the order of the manuals up to 0.8.0.
+func TestConsumerEndsBeforeLeave(t *testing.T) {
+	run(t, func(p *program) {
+		p.consume(func(endConsumer func()) {
+			endConsumer()
+			p.leave("bravo")
 		})
 	})
 }

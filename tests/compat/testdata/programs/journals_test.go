@@ -261,6 +261,57 @@ func TestJournalWithNewRuleInRollOut(t *testing.T) {
 	})
 }
 
+// shop is too large for a snapshot while it is idle.
+type shop struct {
+	Catalog string
+	Total   int
+}
+
+type receipt struct{ Total int }
+
+func sellAt(price int) func(*shop, int) receipt {
+	return func(s *shop, items int) receipt {
+		s.Catalog, s.Total = strings.Repeat("item", 2000), s.Total+items*price
+		return receipt{s.Total}
+	}
+}
+
+// sellAndCrash sells items for 30 on bravo, which crashes and restarts after a quiet time.
+func (p *program) sellAndCrash() {
+	serveJournals(p, "bravo", 1, always(sellAt(10)))
+	for total := 10; total <= 30; total += 10 {
+		expect(p, 1, "shop", 1, receipt{total})
+	}
+	time.Sleep(15 * time.Second)
+
+	p.Kill("bravo")
+	p.restart("bravo")
+}
+
+// The owner that a release with a new price replaces has only loaded its events.
+func TestJournalWithNewRuleAfterEarlierCrash(t *testing.T) {
+	run(t, func(p *program) {
+		p.sellAndCrash()
+		serveJournals(p, "bravo", 1, always(sellAt(10)))
+		time.Sleep(15 * time.Second)
+
+		p.leave("bravo")
+		p.restart("bravo")
+		serveJournals(p, "bravo", 1, always(sellAt(20)))
+		expect(p, 1, "shop", 1, receipt{50})
+	})
+}
+
+// A release adds a field to the result, and starts after a crash.
+func TestJournalWithNewResultInCrash(t *testing.T) {
+	type itemized struct{ Total, Items int }
+	run(t, func(p *program) {
+		p.sellAndCrash()
+		serveJournals(p, "bravo", 1, always(func(s *shop, items int) itemized { return itemized{sellAt(10)(s, items).Total, items} }))
+		expect(p, 1, "shop", 1, itemized{40, 1})
+	})
+}
+
 func TestReshard(t *testing.T) {
 	const pages = 10
 	run(t, func(p *program) {

@@ -46,7 +46,8 @@ func run(t *testing.T, main func(*program)) {
 		time.Sleep(15 * time.Second) // for work in the background, and for findings to appear
 
 		sent, written := p.bytes()
-		findings := p.doctor()
+		findings, err := doctor(t.Context(), c.Node("charlie"))
+		p.must(err)
 		p.note(func(r *report) { r.Sent, r.Written, r.Findings = r.Sent+sent, r.Written+written, findings })
 	})
 }
@@ -70,22 +71,30 @@ func (p *program) forget() {
 }
 
 // doctor returns the findings that make kith doctor fail.
-func (p *program) doctor() (findings []string) {
-	diagnosis, err := p.client("charlie").Diagnose(p.t.Context())
-	p.must(err)
+func doctor(ctx context.Context, node *kith.Node) (findings []string, _ error) {
+	c, err := clientOf(node)
+	if err != nil {
+		return nil, err
+	}
+
+	diagnosis, err := c.Diagnose(ctx)
 	for _, f := range diagnosis.Findings {
 		if !diagnosis.Healthy && f.Level != client.LevelOK {
 			findings = append(findings, f.Text)
 		}
 	}
-	return findings
+	return findings, err
 }
 
-// client returns a client of a node's HTTP API.
-func (p *program) client(name string) *client.Client {
+// clientOf returns a client of a node's HTTP API.
+func clientOf(node *kith.Node) (*client.Client, error) {
 	const token = "the-token-of-all-programs"
-	handler := httpapi.New(p.Node(name), httpapi.Options{Token: token})
-	c, err := client.New("127.0.0.1:2033", token, client.WithTransport(server{handler}))
+	handler := httpapi.New(node, httpapi.Options{Token: token})
+	return client.New("127.0.0.1:2033", token, client.WithTransport(server{handler}))
+}
+
+func (p *program) client(name string) *client.Client {
+	c, err := clientOf(p.Node(name))
 	p.must(err)
 	return c
 }
@@ -105,9 +114,11 @@ func (s server) RoundTrip(sent *http.Request) (*http.Response, error) {
 }
 
 // leave stops a node in order, and records how long that takes.
-func (p *program) leave(name string) {
+func (p *program) leave(name string) { p.timeStop(func() { p.Leave(name) }) }
+
+func (p *program) timeStop(stop func()) {
 	begun := time.Now()
-	p.Leave(name)
+	stop()
 	p.note(func(r *report) { r.Stop = max(r.Stop, time.Since(begun)) })
 }
 

@@ -27,6 +27,7 @@ type report struct {
 	Sent    int64 // bytes on the network
 	Written int64 // bytes written to disks, without the zeros of new files
 	Applied int64 // calls of a journal's function
+	Lost    int64 // messages that Send has accepted, and that had no effect
 
 	Findings []string // why kith doctor fails at the end
 }
@@ -54,7 +55,7 @@ type operation func(ctx context.Context, caller int) error
 
 func record(t *testing.T) *recorder {
 	r := &recorder{t: t}
-	file, err := os.Create("report.json") // now, because a program may change its directory and user
+	file, err := os.Create("report.json")
 	r.must(err)
 
 	t.Cleanup(func() {

@@ -2,6 +2,7 @@ package programs
 
 import (
 	"context"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -23,6 +24,24 @@ func TestCounterOnAllNodes(t *testing.T) {
 		defer p.pool(3, 5*time.Second, p.like("alpha"))()
 		defer p.pool(24, 5*time.Second, p.like("bravo", "charlie"))()
 		time.Sleep(6 * time.Second)
+	})
+}
+
+// The callers of the leader never pause all at once, and each follower has one update to make.
+func TestCounterWithBusyLeader(t *testing.T) {
+	run(t, func(p *program) {
+		busy, stop := context.WithCancel(p.t.Context())
+		defer stop()
+		for range 12 {
+			go func() {
+				for p.like("alpha")(busy, 0) == nil {
+					time.Sleep(rand.N(100 * time.Microsecond))
+				}
+			}()
+		}
+
+		time.Sleep(100 * time.Millisecond)
+		p.burst(2, time.Second, p.like("bravo", "charlie"))
 	})
 }
 
