@@ -42,6 +42,7 @@ func TestClusterForEachJob(t *testing.T) {
 		m.install(workspace, fmt.Sprint("job-", job), kith.NewKey(), m.ports)
 		m.start(workspace, 0)
 	}
+	m.wantNoWarningAboutFiles()
 }
 
 // A test suite keeps its state apart from that of the developer's own cluster.
