@@ -26,9 +26,17 @@ import (
 // it leads, and gets requests and one-way messages meanwhile.
 func TestEmbeddingProgram(t *testing.T) {
 	long.Test(t)
-	// The replicas share a machine, so they need names.
 	source := firstBlock(t, "docs/embedding.md", "go", "package ")
-	program := build(t, strings.Replace(source, "kith.Config{", `kith.Config{Name: os.Getenv("NAME"), `, 1))
+	for place, addition := range map[string]string{
+		"Logger: slog.Default()":  `Name: os.Getenv("NAME"), `,            // the replicas share a machine
+		"_, err := node.KV().Set": "time.Sleep(100 * time.Millisecond); ", // orders are in progress at the signal
+	} {
+		if !strings.Contains(source, place) {
+			t.Fatalf("the program lacks %q", place)
+		}
+		source = strings.Replace(source, place, addition+place, 1)
+	}
+	program := build(t, source)
 
 	dir, key, names := t.TempDir(), kith.NewKey(), []string{"alpha", "bravo", "charlie"}
 	var entries []string
