@@ -83,11 +83,18 @@ func (f *Forwarder) Forward(w http.ResponseWriter, r *http.Request, target *url.
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 
+	body := &upload{ReadCloser: r.Body}
+	r = r.WithContext(httptrace.WithClientTrace(r.Context(), trace))
+	if r.Body != nil {
+		r.Body = body
+	}
+
 	reverse := httputil.ReverseProxy{
 		Transport: f.Transport,
 		Rewrite:   func(pr *httputil.ProxyRequest) { f.rewrite(pr, target) },
 		ModifyResponse: func(resp *http.Response) error {
 			f.redirect(resp, target)
+			body.beginReply(w, r, resp)
 			return nil
 		},
 		FlushInterval: -1, // streams pass, also those of a known length
@@ -98,7 +105,8 @@ func (f *Forwarder) Forward(w http.ResponseWriter, r *http.Request, target *url.
 		ErrorLog: f.ErrorLog,
 	}
 
-	reverse.ServeHTTP(w, r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	reverse.ServeHTTP(w, r)
+	body.endReply(w, r)
 
 	return connected.Load(), err
 }
