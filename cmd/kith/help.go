@@ -94,6 +94,7 @@ commands in a script mark the script's own entries; and
   KITH_RANK          the member's rank in the group, 0 for the leader
   KITH_LEADER        the name of the leader
   KITH_LEADER_TOKEN  the leader's token, which changes with the leader
+  KITH_ANCESTOR      a random text, by which kith finds the descendants of the command
 
 "kith serve" sets KITH_API and KITH_TOKEN_FILE, and
 

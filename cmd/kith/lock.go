@@ -45,6 +45,9 @@ exit code is 12. That also holds when kith is killed or stopped. Only if the who
 was suspended can COMMAND continue too late. "kith set --if-held" is safe even then, and
 so is a store that refuses smaller tokens than it has seen.
 
+On Linux, a signal or a lost lock also ends descendants in other process groups, such as a
+step under "timeout". A daemon with its own session (setsid) continues.
+
 --try does not wait: if others hold the lock, the exit code is 11. After --timeout it is
 124. --limit makes the lock a semaphore: COMMAND runs only while no more than that number
 hold it, whatever limits others use.`,

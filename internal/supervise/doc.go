@@ -24,10 +24,18 @@
 // Jobs can use the terminal like other commands. Ctrl-Z stops the jobs and the watchdog, as the
 // shell expects, while the holder renews the session and keeps the lock.
 //
+// # Descendants
+//
+// timeout(1) and shells with job control start process groups of their own. On Linux, these end with
+// a job that is interrupted: by a signal, a time limit or a lost lock. After a normal exit they
+// continue. They are found by their parents, and orphans by a variable that they have inherited. Such
+// a group gets SIGTERM when its parent has ended, and SIGKILL together with the job.
+//
 // # Limits
 //
-// A process that leaves its group (setsid) is not ended; that is how a start script starts a
-// daemon, which the stop script stops. PDEATHSIG does not work for set-user-ID programs. Windows
+// A process that leaves its session (setsid) is not ended; that is how a start script starts a
+// daemon, which the stop script stops. Nor is an earlier orphan in another group whose environment
+// is cleared or unreadable. PDEATHSIG does not work for set-user-ID programs. Windows
 // has no process groups, and therefore no watchdog. If a suspend or a hypervisor freezes all
 // processes together, jobs continue late, and only fencing tokens help.
 package supervise

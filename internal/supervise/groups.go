@@ -13,6 +13,8 @@ const (
 	killTimeout = 2 * time.Second
 	// endPoll is the interval between checks whether all jobs have ended.
 	endPoll = 10 * time.Millisecond
+	// searchInterval is the interval between searches for descendants while their jobs are ending.
+	searchInterval = 100 * time.Millisecond
 )
 
 // someLeft is the warning for processes that have survived SIGKILL.
@@ -24,39 +26,66 @@ func killTime(began, deadline, grace time.Duration) time.Duration {
 	return min(began+endTimeout, deadline+grace/2)
 }
 
-// endGroups asks process groups to end, and kills them at the time that killAt returns. It calls
-// wait between checks, and reports whether all groups have ended.
-func endGroups(alive func() []int, clock, killAt func() time.Duration, wait func()) bool {
-	return signalGroups(alive, clock, killAt, wait, true)
+// termination ends the process groups of jobs, and their descendants.
+type termination struct {
+	alive       func() []int // the groups that have processes
+	descendants descendants  // zero after a normal exit
+
+	clock, killAt func() time.Duration
+	wait          func() // between checks
+	hangUp        bool   // SIGHUP precedes SIGKILL: interactive shells ignore SIGTERM
+
+	searched time.Duration // when descendants were last searched
 }
 
-// signalGroups is endGroups, and sends SIGHUP before SIGKILL only if hangUp is set.
-func signalGroups(alive func() []int, clock, killAt func() time.Duration, wait func(), hangUp bool) bool {
-	send := func(sig syscall.Signal) {
-		for _, group := range alive() {
-			signalGroup(group, sig)
-		}
-	}
-
-	began := clock()
-	send(syscall.SIGTERM)
+// run asks the processes to end, and kills them at the time that killAt returns. It reports whether
+// all have ended.
+func (t *termination) run() bool {
+	began := t.clock()
+	t.signalJobs(syscall.SIGTERM)
 
 	var killed time.Duration
-	for len(alive()) > 0 {
-		switch now, end := clock(), killAt(); {
+	for t.anyLeft() {
+		switch now, end := t.clock(), t.killAt(); {
 		case killed != 0:
 			if now > killed+killTimeout {
 				return false
 			}
+			t.descendants.signal(syscall.SIGKILL) // those that were started at the last moment
 		case now >= end:
-			send(syscall.SIGKILL)
+			t.signalAll(syscall.SIGKILL)
 			killed = now
-		case hangUp && now >= end-(end-began)/4: // interactive shells ignore SIGTERM
-			send(syscall.SIGHUP)
-			hangUp = false
+		case t.hangUp && now >= end-(end-began)/4:
+			t.signalAll(syscall.SIGHUP)
+			t.hangUp = false
+		default:
+			t.descendants.askOrphans()
 		}
 
-		wait()
+		t.wait()
 	}
 	return true
+}
+
+func (t *termination) signalJobs(sig syscall.Signal) {
+	jobs := t.alive()
+	t.descendants.search(jobs) // while their parents run
+	for _, group := range jobs {
+		signalGroup(group, sig)
+	}
+}
+
+func (t *termination) signalAll(sig syscall.Signal) {
+	t.signalJobs(sig)
+	t.descendants.signal(sig)
+}
+
+// anyLeft reports whether a job or a descendant runs.
+func (t *termination) anyLeft() bool {
+	jobs := t.alive()
+	if len(jobs) == 0 || len(t.descendants.groups) > 0 && t.clock() >= t.searched+searchInterval {
+		t.descendants.search(jobs)
+		t.searched = t.clock()
+	}
+	return len(jobs)+len(t.descendants.groups) > 0
 }

@@ -5,20 +5,27 @@ package supervise
 import (
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 )
 
-// holderFD is the holder's end of a socket to its watchdog.
-const holderFD = 3
+// socketVariable has the descriptor of the holder's socket to its watchdog.
+const socketVariable = "KITH_WATCHDOG_FD"
 
 // ConnectWatchdog makes this process a holder. Call it once, before starting other processes. When
 // the watchdog ends, the process gets SIGTERM.
 func ConnectWatchdog() *Holder {
-	syscall.CloseOnExec(holderFD)
+	fd, err := strconv.Atoi(os.Getenv(socketVariable))
+	if err != nil {
+		fd = 3 // the watchdog is of a release before 0.9.0, whose file an upgrade has just replaced
+	}
+	os.Unsetenv(socketVariable)
+
+	syscall.CloseOnExec(fd)
 	signal.Ignore(syscall.SIGTTOU) // to write to the terminal, and to lend it, from the background
 
 	group, _ := syscall.Getpgid(os.Getppid())
-	conn := os.NewFile(holderFD, "watchdog")
+	conn := os.NewFile(uintptr(fd), "watchdog")
 	orders := make(chan order, 16)
 	go receiveOrders(conn, orders) // for as long as the process lives
 

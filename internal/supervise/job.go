@@ -69,6 +69,7 @@ type jobEvent struct {
 	group       int
 	code        int
 	err         error          // why the job was not started
+	signaled    bool           // a signal has ended the process
 	interrupted bool           // SIGINT has ended the process
 	stopped     syscall.Signal // 0 if the process has ended
 }
@@ -97,6 +98,12 @@ func StartFailed(err error) int {
 		return ExitNotFound
 	}
 	return ExitCannotRun
+}
+
+// wasSignaled reports whether a signal has ended a process.
+func wasSignaled(state *os.ProcessState) bool {
+	w, ok := state.Sys().(syscall.WaitStatus)
+	return ok && w.Signaled()
 }
 
 // exitStatus returns the exit code of a process that has ended, 128+n after signal n.

@@ -1,12 +1,9 @@
 package supervise
 
 import (
-	"bytes"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime"
-	"strconv"
 	"syscall"
 )
 
@@ -50,30 +47,3 @@ func reapOrphans() {
 
 // dieWithParent makes a process die with the thread that starts it.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
-
-// allEnded reports whether all processes of a group have ended, although their parent has not
-// waited for them yet. In a container, process 1 may never do so.
-func allEnded(group int) bool {
-	stats, err := filepath.Glob("/proc/[0-9]*/stat")
-	if err != nil || len(stats) == 0 {
-		return false
-	}
-
-	number := []byte(strconv.Itoa(group))
-	for _, path := range stats {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			continue // the process is gone
-		}
-
-		// PID (NAME) STATE PARENT GROUP …, where NAME may contain anything.
-		fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
-		if len(fields) < 3 || !bytes.Equal(fields[2], number) {
-			continue
-		}
-		if state := fields[0][0]; state != 'Z' && state != 'X' {
-			return false
-		}
-	}
-	return true
-}

@@ -15,3 +15,6 @@ func dieWithParent(*syscall.SysProcAttr) {}
 
 // allEnded reports false: a process that has ended counts as alive until its parent waits for it.
 func allEnded(int) bool { return false }
+
+// listProcesses returns none: descendants outside the group of a job are found only on Linux.
+func listProcesses(int) []processInfo { return nil }

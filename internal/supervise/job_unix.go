@@ -73,6 +73,7 @@ func awaitExit(cmd *exec.Cmd, report func(jobEvent)) {
 		case status.Signaled():
 			report(jobEvent{
 				code:        exitSignalBase + int(status.Signal()),
+				signaled:    true,
 				interrupted: status.Signal() == syscall.SIGINT,
 			})
 		default:

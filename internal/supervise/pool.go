@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/boottime"
@@ -24,12 +25,13 @@ type Pool struct {
 	session Session
 	note    func(format string, args ...any)
 	clock   func() time.Duration
+	table   *processTable
 
 	reporting sync.WaitGroup
 	changed   chan struct{} // groups has changed
 
-	mu     sync.Mutex // guards groups
-	groups map[int]bool
+	mu     sync.Mutex     // guards groups
+	groups map[int]string // the marks of the running commands, by process group
 }
 
 // NewPool returns a pool that reports to the watchdog of holder, which may be nil. note prints a
@@ -41,7 +43,8 @@ func NewPool(holder *Holder, session Session, note func(format string, args ...a
 		note:    note,
 		clock:   boottime.Clock(),
 		changed: make(chan struct{}, 1),
-		groups:  make(map[int]bool),
+		groups:  make(map[int]string),
+		table:   newProcessTable(ownSession),
 	}
 
 	p.report()
@@ -60,7 +63,7 @@ func (p *Pool) Close() {
 // Run starts cmd and blocks until its whole process group has ended. When ctx or the first process
 // ends, the group gets SIGTERM. It gets SIGKILL after the time limit, or earlier if the session
 // would end before. The caller must end ctx at the deadline of the session. An exit code other than
-// 0 is not an error.
+// 0 is not an error. If ctx or a signal ends the command, its descendants end, too.
 func (p *Pool) Run(ctx context.Context, cmd *exec.Cmd, limit time.Duration) (*os.ProcessState, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -68,6 +71,7 @@ func (p *Pool) Run(ctx context.Context, cmd *exec.Cmd, limit time.Duration) (*os
 
 	cmd.WaitDelay = killTimeout // for processes that have left the group and keep the output open
 	OwnGroup(cmd)
+	mark := addMark(cmd)
 
 	runtime.LockOSThread() // on Linux the process dies with this thread
 	defer runtime.UnlockOSThread()
@@ -76,29 +80,36 @@ func (p *Pool) Run(ctx context.Context, cmd *exec.Cmd, limit time.Duration) (*os
 	}
 
 	group := cmd.Process.Pid
-	p.setGroup(group, true)
+	p.addGroup(group, mark)
 
 	running, exited := context.WithCancel(context.Background())
+	var signaled atomic.Bool
 	var ending sync.WaitGroup
 	ending.Go(func() {
 		select {
 		case <-ctx.Done():
 		case <-running.Done():
 		}
-		p.end(running, group, limit)
+
+		var d descendants
+		if ctx.Err() != nil || signaled.Load() {
+			d = descendants{table: p.table, marks: []string{mark}}
+		}
+		p.end(running, group, d, limit)
 	})
 
 	state, err := cmd.Process.Wait()
+	signaled.Store(err == nil && wasSignaled(state))
 	exited()
 	ending.Wait()
-	p.setGroup(group, false)
+	p.removeGroup(group)
 
 	cmd.Wait() // for the copying of its output; the process itself is gone
 	return state, err
 }
 
 // end ends a process group. running ends with its first process.
-func (p *Pool) end(running context.Context, group int, limit time.Duration) {
+func (p *Pool) end(running context.Context, group int, d descendants, limit time.Duration) {
 	gone := false // from then on the system may use the number again
 	alive := func() []int {
 		if gone = gone || running.Err() != nil && !GroupAlive(group); gone {
@@ -117,19 +128,24 @@ func (p *Pool) end(running context.Context, group int, limit time.Duration) {
 	}
 
 	// SIGHUP would cut the limit short, and without a terminal there are no interactive shells.
-	if !signalGroups(alive, p.clock, killAt, wait, false) {
+	t := termination{alive: alive, descendants: d, clock: p.clock, killAt: killAt, wait: wait}
+	if !t.run() {
 		p.note(someLeft)
 	}
 }
 
-// setGroup adds a process group to those that the watchdog knows, or removes it.
-func (p *Pool) setGroup(group int, running bool) {
+// addGroup adds a process group to those that the watchdog knows.
+func (p *Pool) addGroup(group int, mark string) {
 	p.mu.Lock()
-	if running {
-		p.groups[group] = true
-	} else {
-		delete(p.groups, group)
-	}
+	p.groups[group] = mark
+	p.mu.Unlock()
+
+	wakeup.Signal(p.changed)
+}
+
+func (p *Pool) removeGroup(group int) {
+	p.mu.Lock()
+	delete(p.groups, group)
 	p.mu.Unlock()
 
 	wakeup.Signal(p.changed)
@@ -152,11 +168,12 @@ func (p *Pool) keepReporting() {
 
 func (p *Pool) report() {
 	p.mu.Lock()
-	groups := slices.Collect(maps.Keys(p.groups))
+	groups, marks := slices.Collect(maps.Keys(p.groups)), slices.Collect(maps.Values(p.groups))
 	p.mu.Unlock()
 
 	p.holder.report(report{
 		Groups: groups,
+		Marks:  marks,
 		Left:   p.session.Left(),
 		Grace:  p.session.Grace,
 		API:    p.session.API,

@@ -11,6 +11,9 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // runnerEndTimeout is how long a command of a [Runner] has between SIGTERM and SIGKILL.
@@ -20,11 +23,12 @@ const runnerEndTimeout = 500 * time.Millisecond
 // ends if this process is killed. It is safe for concurrent use.
 type Runner struct {
 	holder    *Holder
+	table     *processTable
 	reporting sync.WaitGroup
 	changed   chan struct{} // groups has changed
 
-	mu     sync.Mutex   // guards groups
-	groups map[int]bool // process groups of the running commands
+	mu     sync.Mutex     // guards groups
+	groups map[int]string // the marks of the running commands, by process group
 }
 
 // NewRunner returns a runner that reports to the watchdog of holder, which may be nil. The caller
@@ -33,7 +37,8 @@ func NewRunner(holder *Holder) *Runner {
 	r := &Runner{
 		holder:  holder,
 		changed: make(chan struct{}, 1),
-		groups:  make(map[int]bool),
+		groups:  make(map[int]string),
+		table:   newProcessTable(ownSession),
 	}
 	r.reporting.Go(r.reportGroups)
 	return r
@@ -46,11 +51,12 @@ func (r *Runner) Close() {
 }
 
 // Run starts cmd and blocks until its process has ended. Then it kills the rest of its process
-// group. When ctx ends, the group gets SIGTERM, and SIGKILL half a second later. An exit code other
-// than 0 is not an error.
+// group. When ctx ends, the group and its descendants get SIGTERM, and SIGKILL half a second later.
+// An exit code other than 0 is not an error.
 func (r *Runner) Run(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, error) {
 	cmd.WaitDelay = killTimeout // for processes that have left the group and keep the output open
 	OwnGroup(cmd)
+	mark := addMark(cmd)
 
 	runtime.LockOSThread() // on Linux the process dies with this thread
 	defer runtime.UnlockOSThread()
@@ -59,12 +65,12 @@ func (r *Runner) Run(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, erro
 	}
 
 	group := cmd.Process.Pid
-	r.setRunning(group, true)
-	defer r.setRunning(group, false)
+	r.addGroup(group, mark)
+	defer r.removeGroup(group)
 
 	exited := make(chan struct{})
 	var ending sync.WaitGroup
-	ending.Go(func() { endWithContext(ctx, group, exited) })
+	ending.Go(func() { r.endWithContext(ctx, group, mark, exited) })
 
 	state, err := cmd.Process.Wait()
 	signalGroup(group, syscall.SIGKILL)
@@ -75,46 +81,59 @@ func (r *Runner) Run(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, erro
 	return state, err
 }
 
-// endWithContext ends a process group if ctx ends before exited is closed.
-func endWithContext(ctx context.Context, group int, exited <-chan struct{}) {
+// endWithContext ends a process group and its descendants if ctx ends before exited is closed.
+func (r *Runner) endWithContext(ctx context.Context, group int, mark string, exited <-chan struct{}) {
 	select {
 	case <-ctx.Done():
-		signalGroup(group, syscall.SIGTERM)
 	case <-exited:
 		return
 	}
 
-	select {
-	case <-time.After(runnerEndTimeout):
-		signalGroup(group, syscall.SIGKILL)
-	case <-exited:
+	alive := func() []int {
+		select {
+		case <-exited:
+			return nil
+		default:
+			return []int{group}
+		}
 	}
+
+	clock := boottime.Clock()
+	killAt := clock() + runnerEndTimeout
+	t := termination{
+		alive:       alive,
+		descendants: descendants{table: r.table, marks: []string{mark}},
+		clock:       clock,
+		killAt:      func() time.Duration { return killAt },
+		wait:        func() { time.Sleep(endPoll) },
+	}
+	t.run()
 }
 
-// setRunning adds a process group to those of the running commands, or removes it.
-func (r *Runner) setRunning(group int, running bool) {
+// addGroup adds a process group to those that the watchdog knows.
+func (r *Runner) addGroup(group int, mark string) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.groups[group] = mark
+	r.mu.Unlock()
 
-	if running {
-		r.groups[group] = true
-	} else {
-		delete(r.groups, group)
-	}
+	wakeup.Signal(r.changed)
+}
 
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
+func (r *Runner) removeGroup(group int) {
+	r.mu.Lock()
+	delete(r.groups, group)
+	r.mu.Unlock()
+
+	wakeup.Signal(r.changed)
 }
 
 // reportGroups sends the process groups to the watchdog after each change, until Close.
 func (r *Runner) reportGroups() {
 	for range r.changed {
 		r.mu.Lock()
-		groups := slices.Collect(maps.Keys(r.groups))
+		groups, marks := slices.Collect(maps.Keys(r.groups)), slices.Collect(maps.Values(r.groups))
 		r.mu.Unlock()
 
-		r.holder.report(report{Groups: groups})
+		r.holder.report(report{Groups: groups, Marks: marks})
 	}
 }

@@ -7,13 +7,16 @@ import (
 )
 
 // RunShell runs a command of [ShellCommand] and blocks until it has ended. If its context has ended
-// it, the rest of its process group has until cmd.WaitDelay after that, and is then killed.
-// Otherwise the processes that it leaves behind continue.
+// it, the rest of its process group and its descendants have until cmd.WaitDelay after that, and are
+// then killed. Otherwise the processes that it leaves behind continue.
 func RunShell(cmd *exec.Cmd) error {
 	var canceled time.Time // Run waits for the call of Cancel
+	d := descendants{marks: []string{addMark(cmd)}}
 	cancel := cmd.Cancel
 	cmd.Cancel = func() error {
 		canceled = time.Now()
+		d.table = newProcessTable(cmd.Process.Pid)
+		d.search([]int{cmd.Process.Pid}) // while their parents run
 		return cancel()
 	}
 
@@ -22,11 +25,18 @@ func RunShell(cmd *exec.Cmd) error {
 		return err
 	}
 
-	for group := cmd.Process.Pid; GroupAlive(group); time.Sleep(20 * time.Millisecond) {
+	for group := cmd.Process.Pid; ; time.Sleep(20 * time.Millisecond) {
+		alive := GroupAlive(group)
+		d.search([]int{group})
+		if !alive && len(d.groups) == 0 {
+			return err
+		}
+
 		if time.Since(canceled) >= cmd.WaitDelay {
 			signalGroup(group, syscall.SIGKILL)
-			break
+			d.signal(syscall.SIGKILL)
+			return err
 		}
+		d.askOrphans()
 	}
-	return err
 }

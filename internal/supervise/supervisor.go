@@ -83,12 +83,16 @@ type Supervisor struct {
 	done     chan struct{} // closed when events are no longer received
 	groups   map[int]bool  // process groups of the jobs; false once the first process has ended
 
+	marks       map[int]string // by process group, of the jobs that have not exited normally
+	descendants descendants    // zero until the jobs are interrupted
+
 	next      job // waits until the jobs are not suspended
 	suspended bool
 	starting  bool // the start script runs
 	again     bool // the start script is to run once more
 	running   bool // the command runs
 	leaving   bool // a signal has asked kith to end
+	killed    bool // a signal has ended a job
 	ending    bool // no more jobs are started
 	outcome   Outcome
 }
@@ -130,6 +134,7 @@ func (s *Supervisor) Run(ctx context.Context) Outcome {
 	s.clock = boottime.Clock()
 	s.lost = s.Held.Done()
 	s.groups = make(map[int]bool)
+	s.marks = make(map[int]string)
 	s.events = make(chan jobEvent)
 	s.done = make(chan struct{})
 	defer close(s.done)
@@ -214,13 +219,15 @@ func (s *Supervisor) startNext() {
 		s.running, s.outcome.Begun = true, true
 	}
 
-	group, err := s.spawn(j)
+	cmd := s.process(j)
+	mark := addMark(cmd)
+	group, err := s.spawn(j, cmd)
 	if err != nil {
 		s.jobEnded(jobEvent{job: j, code: StartFailed(err), err: err})
 		return
 	}
 
-	s.groups[group] = true
+	s.groups[group], s.marks[group] = true, mark
 	s.report()
 }
 
@@ -244,9 +251,7 @@ func (s *Supervisor) process(j job) *exec.Cmd {
 }
 
 // spawn starts the process of a job, whose events then arrive in s.events.
-func (s *Supervisor) spawn(j job) (group int, err error) {
-	cmd := s.process(j)
-
+func (s *Supervisor) spawn(j job, cmd *exec.Cmd) (group int, err error) {
 	started := make(chan error)
 	go func() { // until the process has ended
 		runtime.LockOSThread() // on Linux the process dies with this thread
@@ -282,6 +287,10 @@ func (s *Supervisor) jobChanged(e jobEvent) {
 
 	s.takeTerminal(e)
 	s.groups[e.group] = false
+	s.killed = s.killed || e.signaled
+	if !s.interrupted() {
+		delete(s.marks, e.group)
+	}
 	s.report()
 	s.jobEnded(e)
 }
@@ -332,6 +341,11 @@ func (s *Supervisor) moved() {
 // forward forwards a signal to the jobs. If the signal asks kith to end, the command decides how
 // long that takes. Without a command, the jobs are ended.
 func (s *Supervisor) forward(sig os.Signal) {
+	if endsKith(sig) {
+		s.followDescendants()
+		s.descendants.search(s.alive()) // while their parents run
+	}
+
 	if sig, ok := sig.(syscall.Signal); ok {
 		for _, group := range s.alive() {
 			signalGroup(group, sig)
@@ -344,6 +358,18 @@ func (s *Supervisor) forward(sig os.Signal) {
 		s.outcome.Signaled = true
 		s.ending = s.ending || !s.running
 	}
+}
+
+// interrupted reports whether the jobs end because of a signal, or because the lock or the position
+// is lost.
+func (s *Supervisor) interrupted() bool {
+	return s.leaving || s.killed || s.Held.Err() != nil || s.ending && !s.outcome.Done
+}
+
+// followDescendants makes the descendants of the jobs end with them.
+func (s *Supervisor) followDescendants() {
+	s.descendants.table = newProcessTable(ownSession)
+	s.descendants.marks = slices.Collect(maps.Values(s.marks))
 }
 
 // alive returns the process groups that may have processes, and forgets the others: the system
@@ -363,6 +389,7 @@ func (s *Supervisor) report() {
 
 	s.Holder.report(report{
 		Groups:    s.alive(),
+		Marks:     slices.Collect(maps.Values(s.marks)),
 		Left:      s.Session.Left(),
 		Grace:     s.Session.Grace,
 		Stop:      s.Stop,
@@ -377,11 +404,20 @@ func (s *Supervisor) report() {
 
 // end ends all jobs and runs the stop script.
 func (s *Supervisor) end() {
-	began := s.clock()
-	killAt := func() time.Duration {
-		return killTime(began, s.clock()+s.Session.Left(), s.Session.Grace)
+	if s.interrupted() {
+		s.followDescendants()
 	}
-	if !endGroups(s.alive, s.clock, killAt, func() { s.wait(endPoll) }) {
+
+	began := s.clock()
+	t := termination{
+		alive:       s.alive,
+		descendants: s.descendants,
+		clock:       s.clock,
+		killAt:      func() time.Duration { return killTime(began, s.clock()+s.Session.Left(), s.Session.Grace) },
+		wait:        func() { s.wait(endPoll) },
+		hangUp:      true,
+	}
+	if !t.run() {
 		s.Note(someLeft)
 	}
 

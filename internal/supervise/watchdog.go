@@ -41,6 +41,7 @@ func (h *Holder) report(r report) {
 // report has all that a watchdog needs to act in place of its holder.
 type report struct {
 	Groups []int         `json:"groups"` // process groups of the jobs
+	Marks  []string      `json:"marks"`  // of their descendants; see markVariable
 	Left   time.Duration `json:"left"`   // until the deadline of the session
 	Grace  time.Duration `json:"grace"`  // from the deadline until the cluster ends the session
 	Stop   string        `json:"stop"`   // the stop script, "" for none

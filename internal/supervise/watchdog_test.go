@@ -5,6 +5,7 @@ package supervise
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
@@ -70,7 +72,14 @@ func TestEndGroups(t *testing.T) {
 			}
 			return nil
 		}
-		if !endGroups(alone, clock, func() time.Duration { return killed }, func() { time.Sleep(endPoll) }) {
+		end := termination{
+			alive:  alone,
+			clock:  clock,
+			killAt: func() time.Duration { return killed },
+			wait:   func() { time.Sleep(endPoll) },
+			hangUp: true,
+		}
+		if !end.run() {
 			t.Errorf("%s: some processes are still running", name)
 		}
 		if alive(child) || GroupAlive(group) {
@@ -98,9 +107,13 @@ func TestKillTime(t *testing.T) {
 // TestWatchdogKillsHungHolder checks that the watchdog kills a holder that stops reporting, ends its
 // jobs and runs the stop script.
 func TestWatchdogKillsHungHolder(t *testing.T) {
+	bash, err := exec.LookPath("bash") // sh may know only the descriptors up to 9
+	if err != nil {
+		need.Missing(t, "bash", "bash")
+	}
 	group, dir := startGroup(t, stubborn)
 	child, grandchild := pidIn(t, filepath.Join(dir, "child")), pidIn(t, filepath.Join(dir, "grandchild"))
-	holder := shell(fmt.Sprintf(`echo '{"groups":[%d],"left":%d,"grace":%d,"stop":"echo $X > %s/stopped","env":["X=1"],"client":"x"}' >&3; exec sleep 1000`,
+	holder := exec.Command(bash, "-c", fmt.Sprintf(`echo '{"groups":[%d],"left":%d,"grace":%d,"stop":"echo $X > %s/stopped","env":["X=1"],"client":"x"}' >&$KITH_WATCHDOG_FD; exec sleep 1000`,
 		group, 200*time.Millisecond, 2*time.Second, dir))
 	holder.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	const exitLost = 12

@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"runtime"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -88,12 +89,12 @@ func (d Watchdog) startHolder(cmd *exec.Cmd) (*watcher, error) {
 		return nil, err
 	}
 	syscall.CloseOnExec(fds[0])
-	syscall.CloseOnExec(fds[1])
-
 	conn := os.NewFile(uintptr(fds[0]), "holder")
-	holderEnd := os.NewFile(uintptr(fds[1]), "watchdog")
-	defer holderEnd.Close()
-	cmd.ExtraFiles = []*os.File{holderEnd}
+
+	// The holder inherits its end under the same number. ExtraFiles would replace the descriptor 3,
+	// which the caller of kith may have opened for the jobs.
+	defer syscall.Close(fds[1])
+	cmd.Env = append(cmd.Environ(), socketVariable+"="+strconv.Itoa(fds[1]))
 
 	reports := make(chan report)
 	w := &watcher{
@@ -197,8 +198,15 @@ func (w *watcher) ended() (int, error) {
 		r.Groups = slices.DeleteFunc(r.Groups, func(group int) bool { return !GroupAlive(group) })
 		return r.Groups
 	}
-	killAt := func() time.Duration { return killTime(began, w.deadline, r.Grace) }
-	ended := endGroups(groups, w.clock, killAt, func() { time.Sleep(endPoll) })
+	t := termination{
+		alive:       groups,
+		descendants: descendants{table: newProcessTable(ownSession), marks: r.Marks},
+		clock:       w.clock,
+		killAt:      func() time.Duration { return killTime(began, w.deadline, r.Grace) },
+		wait:        func() { time.Sleep(endPoll) },
+		hangUp:      true,
+	}
+	ended := t.run()
 	if !ended {
 		w.Note(someLeft)
 	}
