@@ -43,6 +43,8 @@ const firstViewTimeout = time.Second
 // A connection keeps its addresses while the cluster has no majority, or no agent answers. If the
 // last instances disappear without having withdrawn, it keeps them for ten more seconds: after an
 // outage, they need a moment to register again.
+//
+// When an instance serves again, the connection dials it at once, without gRPC's backoff.
 func NewResolver(registry *service.Registry) resolver.Builder { return &builder{registry: registry} }
 
 type builder struct {
@@ -89,6 +91,9 @@ type watcher struct {
 	registry *service.Registry
 	last     *atomic.Pointer[[]string]
 
+	failures  atomic.Uint64 // calls of ResolveNow
+	endpoints endpoints     // belongs to update
+
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
@@ -99,8 +104,9 @@ type event struct {
 	err  error
 }
 
-// ResolveNow implements [resolver.Resolver]. It does nothing, because the watch reports each change.
-func (*watcher) ResolveNow(resolver.ResolveNowOptions) {}
+// ResolveNow implements [resolver.Resolver]. gRPC calls it when a connection or a dial has failed.
+// There is nothing to resolve, because the watch reports each change.
+func (w *watcher) ResolveNow(resolver.ResolveNowOptions) { w.failures.Add(1) }
 
 // Close implements [resolver.Resolver]. It waits for the goroutines.
 func (w *watcher) Close() {
@@ -159,6 +165,7 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 
 		had := used.addresses
 		used = used.next(w.wanted.filter(view), time.Now())
+		w.endpoints = w.endpoints.next(used.addresses, view.Instances, w.failures.Load())
 		w.last.Store(new(used.addresses))
 		if !used.until.IsZero() {
 			expired = time.After(time.Until(used.until))
@@ -198,7 +205,7 @@ func (w *watcher) resume(ctx context.Context) (c choice) {
 func (w *watcher) apply(addresses []string) {
 	var state resolver.State
 	for _, address := range addresses {
-		state.Addresses = append(state.Addresses, resolver.Address{Addr: address}) // gRPC derives the endpoints
+		state.Addresses = append(state.Addresses, w.endpoints.address(address)) // gRPC derives the endpoints
 	}
 
 	w.conn.UpdateState(state) // an error asks for a new resolution, which would have the same result
