@@ -62,7 +62,7 @@ func (g *Group) Name() string { return g.name }
 
 // Stale returns the same group, whose Members, Leader, Explain and Watch read this node's own copy
 // without asking the cluster. The copy is usually up to date, but can be old on a node that is cut
-// off. Changes are the same.
+// off. After a restart, they wait until the node has applied its own log. Changes are the same.
 func (g *Group) Stale() *Group {
 	stale := *g
 	stale.stale = true
@@ -71,10 +71,7 @@ func (g *Group) Stale() *Group {
 
 // barrier waits until this node's copy is current enough for a read.
 func (g *Group) barrier(ctx context.Context) error {
-	if g.stale {
-		return context.Cause(ctx)
-	}
-	return g.replica.Barrier(ctx)
+	return replica.Await(ctx, g.replica, g.stale)
 }
 
 func (g *Group) queue() *statepb.QueueName {
@@ -90,7 +87,7 @@ func (g *Group) checkFirst(n int) error {
 }
 
 // Members returns the members in order; the first one is the leader. It blocks until a majority has
-// confirmed them, or until ctx or the node ends; on a stale group it does not block.
+// confirmed them, or until ctx or the node ends; a stale group needs no majority.
 func (g *Group) Members(ctx context.Context) ([]MemberInfo, error) {
 	e, err := g.explain(ctx, "list members", allMembers)
 	return e.Members, err

@@ -49,10 +49,8 @@ func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind backen
 		limit = maxQueues
 	}
 
-	if !stale {
-		if err := h.node.Sys().Barrier(ctx); err != nil {
-			return err
-		}
+	if err := h.state().Await(ctx, stale); err != nil {
+		return err
 	}
 
 	page := backend.Page{Prefix: prefix, After: after, Queues: int(limit), Slots: firstSlots}

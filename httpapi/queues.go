@@ -106,13 +106,11 @@ func (q *queueRequest) show(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	var all Queue
-	if stale {
-		all, err = q.slots.Local(f)
-	} else {
-		all, err = q.slots.Read(ctx, f)
+	if err := q.state().Await(ctx, stale); err != nil {
+		return err
 	}
 
+	all, err := q.slots.Local(f)
 	if err != nil {
 		return err
 	}

@@ -43,8 +43,8 @@ func (h *Handler) readShards(r *http.Request, p *parameters) (context.Context, s
 	}
 
 	node, err := h.shardNode()
-	if err == nil && !stale {
-		err = h.node.Sys().Barrier(ctx)
+	if err == nil {
+		err = h.state().Await(ctx, stale)
 	}
 	return ctx, node, err
 }

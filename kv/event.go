@@ -54,7 +54,7 @@ func (e *Event) Revision(ctx context.Context) (fired Revision, err error) {
 	if err := e.store.barrier(ctx, op, e.name); err != nil {
 		return 0, err
 	}
-	err = e.store.replica.View(func(m *state.Machine) { fired = Revision(m.Event(e.name)) })
+	err = replica.Read(ctx, e.store.replica, func(m *state.Machine) { fired = Revision(m.Event(e.name)) })
 	return fired, outcome.With(op, e.name, err, outcome.NotDone)
 }
 

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -33,7 +34,7 @@ func (s *Store) snapshot(ctx context.Context, op, name string) (*Snapshot, error
 	}
 
 	snapshot := &Snapshot{store: s}
-	if err := s.replica.View(func(m *state.Machine) { snapshot.keys = m.Keys() }); err != nil {
+	if err := replica.Read(ctx, s.replica, func(m *state.Machine) { snapshot.keys = m.Keys() }); err != nil {
 		return nil, outcome.With(op, name, err, outcome.NotDone)
 	}
 	return snapshot, nil

@@ -47,6 +47,9 @@ func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(t
 
 // Stale returns a store that reads this node's own copy of the keys, without asking the cluster. The copy is usually
 // up to date, but can be old on a node that is cut off. It never goes back while the node runs. Writes are the same.
+//
+// Its reads block only after a restart, until the node has applied its own log or their context ends.
+// On a node that has no state, they fail at once.
 func (s *Store) Stale() *Store {
 	return &Store{replica: s.replica, stale: true, turns: s.turns}
 }
@@ -54,7 +57,7 @@ func (s *Store) Stale() *Store {
 // current returns a store whose reads ask the cluster.
 func (s *Store) current() *Store { return &Store{replica: s.replica, turns: s.turns} }
 
-// barrier waits until this node's copy is current enough for a read.
+// barrier waits until this node's copy is current enough for replica.Read.
 func (s *Store) barrier(ctx context.Context, op, name string) error {
 	if err := checkText(op, name, name); err != nil {
 		return err
@@ -81,7 +84,7 @@ func checkText(op, name, text string) error {
 func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revision) error {
 	if s.stale {
 		behind := false
-		err := s.replica.View(func(m *state.Machine) { behind = uint64(revision) > m.Revision() })
+		err := replica.Read(ctx, s.replica, func(m *state.Machine) { behind = uint64(revision) > m.Revision() })
 		if err != nil || behind {
 			s = s.current()
 		}
@@ -91,7 +94,7 @@ func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revi
 
 // Get returns the key's entry, or ErrNotFound. It returns every write that was acknowledged before the
 // call, on any node. It blocks until a majority has confirmed that, or until ctx or the node ends;
-// on a stale store it does not block.
+// a stale store needs no majority.
 func (s *Store) Get(ctx context.Context, key string) (Entry, error) {
 	const op = "get"
 	if err := s.barrier(ctx, op, key); err != nil {
@@ -102,7 +105,7 @@ func (s *Store) Get(ctx context.Context, key string) (Entry, error) {
 		found bool
 		now   uint64
 	}
-	err := s.replica.View(func(m *state.Machine) {
+	err := replica.Read(ctx, s.replica, func(m *state.Machine) {
 		read.item, read.found = m.Get(key)
 		read.now = m.Time()
 	})

@@ -7,6 +7,8 @@
 package backend
 
 import (
+	"context"
+
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -27,6 +29,12 @@ func New(r Replica) State { return State{r} }
 // In returns a state that makes no changes after the session has ended.
 func (s State) In(session Session) State {
 	return State{remote.Bind(s.replica, session.Client, session.ID)}
+}
+
+// Await blocks until a majority has confirmed the node's copy. With stale, it blocks only while the
+// node applies its own log after a restart.
+func (s State) Await(ctx context.Context, stale bool) error {
+	return replica.Await(ctx, s.replica, stale)
 }
 
 // Keys returns the keys.

@@ -81,15 +81,21 @@ func (n *Node) AwaitReturn(ctx context.Context) {
 var errNoState = errors.New("kith: no state yet")
 
 // View runs fn with this node's copy of the state, which fn must not keep or change. It fails while there is none, or
-// only one that is catching up.
+// only one that is catching up. After a restart, the error contains a *replica.ReplayError at first.
 func (n *Node) View(fn func(*state.Machine)) error {
 	if n.parent.Err() != nil {
 		return &outcome.Error{Op: "read state", Err: context.Cause(n.parent)}
 	}
+
+	replaying := n.replaying.Err() == nil // before HasState, because the replay may end in between
 	if r := n.current(); r != nil && r.HasState() {
 		r.View(fn)
 		return nil
 	}
+	if replaying {
+		return &outcome.Error{Op: "read state", Err: &replica.ReplayError{Done: n.replaying.Done()}, Hint: "this node is reading its log"}
+	}
+
 	n.mu.Lock()
 	final := n.err
 	n.mu.Unlock()

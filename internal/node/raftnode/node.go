@@ -117,6 +117,9 @@ type Node struct {
 	usable context.Context // ends with parent, or when this node has halted
 	halt   context.CancelCauseFunc
 
+	replaying context.Context // ends when the node has applied its own log, has none, or cannot read it
+	endReplay context.CancelFunc
+
 	strangers chan bootstrap.Event // dials by other clusters, if this node has formed its own alone
 
 	// These belong to run.
@@ -195,6 +198,11 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 	var err error
 	if n.bootstrap, err = bootstrap.New(b); err != nil {
 		return nil, fmt.Errorf("kith: %w", err)
+	}
+
+	n.replaying, n.endReplay = context.WithCancel(n.running)
+	if cfg.Observer || n.bootstrap.Identity().Record == nil {
+		n.endReplay()
 	}
 	return n, nil
 }
@@ -341,6 +349,15 @@ func (n *Node) runMember() error {
 func (n *Node) serve(member memberRun, replica *consensus.Replica) (err error) {
 	n.set(func() { n.replica = replica })
 	n.notifier.WakeAll()
+
+	select {
+	case <-replica.Replayed():
+		n.endReplay()
+	case <-n.replaying.Done():
+	case <-member.ctx.Done():
+	case <-replica.Context().Done():
+	}
+
 	select {
 	case <-n.running.Done():
 		err = context.Cause(n.running)
@@ -380,6 +397,7 @@ func (n *Node) endRun(err error, last bool) {
 			clear(n.names)
 		}
 	})
+	n.endReplay()
 	n.notifier.WakeAll()
 }
 
@@ -404,6 +422,7 @@ func (n *Node) startReplica(ctx context.Context, id bootstrap.Identity) (*consen
 			n.cfg.Timeline.Add(timeline.Event{Kind: timeline.Disk, Text: "it cannot open its state, and tries again", Cause: err.Error()})
 		}
 		n.set(func() { n.problem = "cannot open the state, retrying every second: " + err.Error() })
+		n.endReplay()
 		select {
 		case <-time.After(time.Second):
 		case <-n.running.Done():

@@ -23,7 +23,7 @@ type Reader struct{ Replica replica.Replica }
 
 // Get returns a service. Unless stale is set, it blocks until a majority has confirmed the state.
 func (r Reader) Get(ctx context.Context, name string, stale bool) (service.View, error) {
-	if err := r.barrier(ctx, stale); err != nil {
+	if err := replica.Await(ctx, r.Replica, stale); err != nil {
 		return service.View{}, err
 	}
 
@@ -36,7 +36,7 @@ func (r Reader) Get(ctx context.Context, name string, stale bool) (service.View,
 
 // List returns all services, sorted by name. It blocks as Get does.
 func (r Reader) List(ctx context.Context, stale bool) ([]service.View, error) {
-	if err := r.barrier(ctx, stale); err != nil {
+	if err := replica.Await(ctx, r.Replica, stale); err != nil {
 		return nil, err
 	}
 
@@ -86,13 +86,6 @@ func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) i
 			}
 		}
 	}
-}
-
-func (r Reader) barrier(ctx context.Context, stale bool) error {
-	if stale {
-		return context.Cause(ctx)
-	}
-	return r.Replica.Barrier(ctx)
 }
 
 func (r Reader) read(name string) (g snapshot, err error) {

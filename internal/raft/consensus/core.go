@@ -51,8 +51,9 @@ type core struct {
 	knownTerm   atomic.Uint64 // a copy of term, which is set before a vote leaves this node
 	allowance   published[session.Allowance]
 	observers   atomic.Pointer[observerList]
-	announces   atomic.Bool // this node may be paced, so it announces its interests
-	hasState    atomic.Bool // see HasState
+	announces   atomic.Bool   // this node may be paced, so it announces its interests
+	hasState    atomic.Bool   // see HasState
+	replayed    chan struct{} // see Replayed
 	hadLeader   atomic.Bool
 	writeWait   atomic.Int64 // see checkWrites
 	leaderless  atomic.Int64 // see noteLeaderless
@@ -119,6 +120,7 @@ func newCore(cfg Config) *core {
 		log:       cfg.Log,
 		created:   time.Now(),
 		inbox:     newInbox(),
+		replayed:  make(chan struct{}),
 		proposals: proposal.NewPending(cfg.Incarnation),
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())

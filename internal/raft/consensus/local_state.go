@@ -21,6 +21,10 @@ func (c *core) showState() {
 	}
 }
 
+// Replayed is closed when a member has applied the entries that were committed at its start. If it has
+// no state then, it needs other nodes to get one. An observer never closes it.
+func (c *core) Replayed() <-chan struct{} { return c.replayed }
+
 // keptPeersLists is how many revisions of the agreed peers list a replica remembers.
 const keptPeersLists = 64
 

@@ -51,6 +51,8 @@ type member struct {
 	proposeNext *time.Timer
 	// committedAtStart is the commit index that was on disk.
 	committedAtStart uint64
+	// hasReplayed is set when it has been applied.
+	hasReplayed bool
 
 	halting   bool // see failAfter
 	postponed bool // applying has let a write go first

@@ -92,6 +92,10 @@ func (m *member) stateChanged(clusterChanged bool) {
 	if m.applied >= m.committedAtStart && m.id < m.machine.Cluster().GetNextMember() {
 		m.showState()
 	}
+	if m.applied >= m.committedAtStart && !m.hasReplayed {
+		m.hasReplayed = true
+		close(m.replayed)
+	}
 
 	// A leader must not fall behind by the time that its own entries take.
 	if !m.isEstablishedLeader() {
