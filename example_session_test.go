@@ -41,7 +41,8 @@ func ExampleNode_Session() {
 	defer node.Leave(context.Background())
 
 	keepKeys(ctx, node, func(ctx context.Context) error {
-		if _, err := node.KV().Set(ctx, "routes/alice", []byte(node.Name()), kv.Ephemeral()); err != nil {
+		key := "routes/alice/" + node.Name() // the client may have moved to another broker meanwhile
+		if _, err := node.KV().Set(ctx, key, []byte(node.Name()), kv.Ephemeral()); err != nil {
 			return err
 		}
 		fmt.Println("announced alice")

@@ -15,7 +15,8 @@ import (
 // why the node has stopped taking part, such as [ErrClosed].
 //
 // To miss no loss, call Session first, then write the keys, and start over when the context ends.
-// A call after the write could return a later session, which does not have the keys.
+// A call after the write could return a later session, which does not have the keys. Give each node
+// its own keys: a write takes a key over from the session of another node.
 //
 // Errors: those of [Node.Ready], [ErrOverloaded], and [ErrSessionEnded] if the new session has
 // ended already. Once [Node.Leave] has ended the session, the error is [ErrClosed].
