@@ -38,6 +38,7 @@ type servedFunction struct {
 	*Handler
 	events   chan FunctionEvent // for the client; one without a kind is the end of a call
 	ended    chan struct{}      // closed when nothing receives events any more
+	limited  bool               // the function has a time limit
 	unhandle func()             // removes the handler, once
 	closing  <-chan struct{}    // closed when the server begins to shut down; nil behind another server than Serve
 }
@@ -52,7 +53,8 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	p := parse(r, "concurrency", "in-order", "timeout", "priority", "cache")
-	options := []transport.HandleOption{transport.TimeLimit(p.duration("timeout")), transport.CacheFor(p.duration("cache"))}
+	limit := p.duration("timeout")
+	options := []transport.HandleOption{transport.TimeLimit(limit), transport.CacheFor(p.duration("cache"))}
 	for name, option := range map[string]func(int) transport.HandleOption{"concurrency": transport.Concurrency, "priority": transport.Priority} {
 		if n := p.number(name); n > 1<<30 {
 			p.fail("%s is too large", name)
@@ -87,6 +89,7 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 		events:   make(chan FunctionEvent),
 		ended:    make(chan struct{}),
 		closing:  closing,
+		limited:  limit > 0,
 		unhandle: sync.OnceFunc(func() { h.node.Unhandle(name) }),
 	}
 
@@ -174,6 +177,9 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 		return reply, outcome.AsUnknown(errServerGone)
 	case <-ctx.Done():
 		end.Kind, err = FunctionCancel, ctx.Err()
+		if f.limited && errors.Is(err, context.DeadlineExceeded) {
+			err = fmt.Errorf("%w; the function's server sets its limit (kith serve --timeout)", err)
+		}
 	}
 
 	select {

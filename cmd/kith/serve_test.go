@@ -92,7 +92,7 @@ func TestServeCommand(t *testing.T) {
 	cli(t, "call", "f", "when\n", "--header", "fire-time=2026-06-01T03:00:00Z", "--api", api).want(t, exitOK, "2026-06-01T03:00:00Z")
 	wait.Until(t, "a command was ended by its time limit", func() bool { // not before it has begun
 		os.Remove(filepath.Join(dir, "pid"))
-		kithWith("call", "short", "hang\n").want(t, exitFailed, "timeout: the time limit of 300ms has passed")
+		kithWith("call", "short", "hang\n").want(t, exitFailed, "timeout: the time limit of 300ms has passed", "kith serve --timeout")
 		_, err := os.Stat(filepath.Join(dir, "pid"))
 		return err == nil
 	})
