@@ -178,7 +178,7 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 	case <-ctx.Done():
 		end.Kind, err = FunctionCancel, ctx.Err()
 		if f.limited && errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("%w; the function's server sets its limit (kith serve --timeout)", err)
+			err = fmt.Errorf("%w; both the caller and the server (kith serve --timeout) limit a call", err)
 		}
 	}
 
