@@ -461,6 +461,7 @@ func TestAddErrors(t *testing.T) {
 		{"* * * * *", "f", nil, cron.Delay(-1), "delay of -1ns"},
 		{"* * * * *", "", nil, cron.Overlap(), "no function"},
 		{"* * * * *", "f", make(chan int), cron.Overlap(), "arguments of f"},
+		{"CRON_TZ=Not/Installed * * * * *", "f", nil, cron.Name("job"), "time/tzdata"},
 		{"* * * * *", "f", nil, cron.TimeLimit(0), "time limit of 0s"},
 		{"* * * * *", "f", nil, cron.CatchUp(-1), "within -1ns"},
 	} {

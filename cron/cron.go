@@ -141,7 +141,7 @@ func Delay(d time.Duration) Option { return func(j *job) { j.delay = d } }
 // function has failed or was stopped. The function must tolerate repetitions.
 func AtLeastOnce() Option { return func(j *job) { j.atLeastOnce = true } }
 
-// Logger receives failed calls as warnings and, from [AddFile], invalid lines. By default nothing is logged.
+// Logger receives failed and missed calls as warnings and, from [AddFile], invalid lines. By default nothing is logged.
 func Logger(l *slog.Logger) Option { return func(j *job) { j.log = l } }
 
 // job is a scheduled call.

@@ -21,6 +21,7 @@
 // Times are UTC, unless the schedule names a time zone: "CRON_TZ=Europe/Berlin 30 2 * * *". In a
 // zone with daylight saving, a time that is skipped when clocks are set forward is moved by as much,
 // here to 3:30. A time that occurs twice counts once, unless the schedule includes every hour.
+// A program that runs in an image without time zones must import time/tzdata.
 //
 // # Guarantees
 //
@@ -46,6 +47,7 @@
 // within an hour, or what CatchUp says. Of several ones, only the latest is. A new or changed
 // schedule does not begin with past fire times. Nor does a cluster that was restored or recovered,
 // because it cannot know which calls were made; only jobs with AtLeastOnce catch up there.
+// [Status.Missed], the [Logger] and a notice of the nodes report fire times that are not caught up.
 //
 // If a call is still in progress at the next fire time, that one is skipped, unless [Overlap] is
 // given. This holds across nodes: the next leader waits for the call, unless its context has ended.

@@ -157,7 +157,11 @@ func (l *leader) takeOver(ctx context.Context) error {
 	l.record, l.since = found, l.clock()
 	r := &l.record
 	changed := r.Schedule != l.schedule || r.Next.IsZero() // or the job was removed for a while
-	restored := !l.atLeastOnce && !r.Claimed.IsZero() && isRestored(r.Claimed, l.store.revision, revision)
+	fromBackup := !r.Claimed.IsZero() && isRestored(r.Claimed, l.store.revision, revision)
+	restored := fromBackup && !l.atLeastOnce
+	if fromBackup || changed && !r.Claimed.IsZero() { // the record does not show which calls were due and made
+		r.ignoreMissed(l.since)
+	}
 	if changed && !r.Claimed.IsZero() && r.Claimed.Before(l.added) {
 		r.Claimed = l.added // it has missed no fire times before
 	}
@@ -229,12 +233,25 @@ func (l *leader) due(now time.Time) (due, next time.Time) {
 
 // fireDue deals with the fire time that is due, if there is one, and returns when to look again.
 func (l *leader) fireDue() (pause time.Duration, err error) {
-	due, next := l.due(l.clock())
+	now := l.clock()
+	due, next := l.due(now)
 	busy := len(l.active) > 0 && !l.overlap
-	missed := due.Before(l.since) // it waits for a call that is repeated
+	waits := busy && due.Before(l.since) // for a call that is repeated
 
-	if !due.IsZero() && (!busy || !missed) {
+	before := l.record
+	missed := l.noteMissed(due, now)
+	if !due.IsZero() && !waits {
 		err = l.fire(due, next, busy)
+	} else if missed {
+		l.record.Next = next
+		err = l.save()
+	}
+
+	if err != nil {
+		l.record = before
+	} else if missed {
+		l.log.Warn("fire time missed: no node could make the call in time", "job", l.name, "time", l.record.Missed,
+			"until", now.UTC(), "catch_up", l.catchUp)
 	}
 
 	l.reportPause(next)

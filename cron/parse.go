@@ -193,7 +193,7 @@ func checkZone(name string) error {
 		return fmt.Errorf("the time zone %s may differ between nodes; use a name such as Europe/Berlin", name)
 	}
 	if _, err := time.LoadLocation(name); err != nil {
-		return fmt.Errorf("unknown time zone %.64q; use a name such as Europe/Berlin", name)
+		return fmt.Errorf("unknown time zone %.64q; use a name such as Europe/Berlin, and import time/tzdata if the system lacks the zone", name)
 	}
 	return nil
 }

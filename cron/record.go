@@ -18,6 +18,9 @@ type record struct {
 
 	// Delay lets every node tell whether the job is overdue. Nodes before 0.6.0 omit it.
 	Delay time.Duration `json:"delay_ns"`
+	// MissedUntil is the end of the outage that Missed belongs to. Earlier fire times need no further
+	// report. Nodes before 0.9.0 omit both.
+	MissedUntil time.Time `json:"missed_until,omitzero"`
 }
 
 // recordExtra is the part of a record that only leaders need.
@@ -53,7 +56,7 @@ func (r record) encodeIn(size int) []byte {
 		value, _ = json.Marshal(r)
 	}
 	if len(value) > size {
-		r.Last, r.Skipped = nil, time.Time{}
+		r.Last, r.Skipped, r.Missed = nil, time.Time{}, time.Time{}
 		value, _ = json.Marshal(r)
 	}
 

@@ -18,7 +18,7 @@ func TestRecordFits(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r := record{fresh, recordExtra{Unfinished: []time.Time{at}}, 0}
+	r := record{fresh, recordExtra{Unfinished: []time.Time{at}}, 0, time.Time{}}
 	r.Leader = "a-node-with-a-long-name"
 	r.Last = &Run{FireTime: at, Started: at, Ended: at, Error: strings.Repeat("<é\x00x", 1000)}
 	for size := len(smallest); size <= reserved; size += 7 {

@@ -34,7 +34,10 @@ type Status struct {
 	Claimed time.Time `json:"claimed"`
 	// Skipped is the last fire time at which an earlier call was still in progress.
 	Skipped time.Time `json:"skipped,omitzero"`
-	Last    *Run      `json:"last,omitempty"` // nil before the first call
+	// Missed is the first fire time that the latest outage has left without a call: it was too old for
+	// [CatchUp], or a later one was caught up.
+	Missed time.Time `json:"missed,omitzero"`
+	Last   *Run      `json:"last,omitempty"` // nil before the first call
 }
 
 // Run is one call.

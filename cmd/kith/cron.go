@@ -81,7 +81,8 @@ each call is made once, by one of them. A line has a schedule, "|", and a call i
 
 A call may also have "name", "delay" (after the fire time, such as "30s"), "catch_up" (how
 late a missed fire time may be caught up, by default "1h"), and "overlap" or
-"at_least_once": true.
+"at_least_once": true. The function's own time limit applies, too: the report above needs
+"kith serve report --timeout 10m".
 
 A call continues when the agent that has made it stops, unless that agent also runs the
 function: then it has the agent's --grace to finish.
@@ -138,6 +139,8 @@ func utc(t time.Time) string {
 // jobResult describes the result of a job's last call.
 func jobResult(job cron.Status) cell {
 	switch last := job.Last; {
+	case !job.Missed.IsZero() && (last == nil || last.Error == "" && !last.Running() && job.Missed.After(last.FireTime)):
+		return cell{"missed " + utc(job.Missed), doubt}
 	case last == nil:
 		return cell{text: "-"}
 	case last.Running() && job.Skipped.After(last.FireTime):

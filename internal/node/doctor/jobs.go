@@ -25,6 +25,8 @@ const (
 type jobRecord struct {
 	Func                   string
 	Next, Claimed, Skipped time.Time
+	Missed                 time.Time
+	MissedUntil            time.Time     `json:"missed_until"`
 	Delay                  time.Duration `json:"delay_ns"`
 	Last                   struct{ Error string }
 }
@@ -55,6 +57,10 @@ func (m *Monitor) readJobs() (jobs []health.Job) {
 			continue // the key of another program, or a job that was removed
 		}
 
+		if r.Claimed.After(r.MissedUntil) { // the job is on time again
+			r.Missed = time.Time{}
+		}
+
 		jobs = append(jobs, health.Job{
 			Name:      strings.TrimPrefix(item.Key, jobPrefix),
 			Function:  r.Func,
@@ -62,6 +68,7 @@ func (m *Monitor) readJobs() (jobs []health.Job) {
 			Due:       r.Next,
 			Late:      now.Sub(r.Next.Add(r.Delay)),
 			Skipped:   r.Skipped.Equal(r.Claimed),
+			Missed:    r.Missed,
 			Error:     r.Last.Error,
 		})
 	}

@@ -12,6 +12,8 @@ var (
 	jobOverdue = kind{"job-overdue", warning, aboutNodes, 0}
 	// The last call of a scheduled job has failed.
 	jobFails = kind{"job-fails", warning, aboutNodes, 0}
+	// An outage has left a fire time without a call. The notice ends at the job's next fire time.
+	jobMissed = kind{"job-missed", notice, aboutNodes, 0}
 )
 
 const (
@@ -28,6 +30,7 @@ type Job struct {
 	Due            time.Time     // the next fire time
 	Late           time.Duration // since its call should have begun; negative before
 	Skipped        bool          // the last fire time had no call
+	Missed         time.Time     // the first fire time that an outage has cost; zero once the job is on time
 	Error          string        // of the last call
 }
 
@@ -44,10 +47,19 @@ func (d *diagnosis) jobs(jobs []Job) {
 		called[j.Function] = called[j.Function] || j.HasLeader
 	}
 
-	overdue, failed := 0, 0
+	overdue, failed, missed := 0, 0, 0
 	for _, j := range jobs {
+		if !j.HasLeader && called[j.Function] && j.hasDefaultName() {
+			continue // a new schedule or new arguments have replaced it
+		}
+
+		if !j.Missed.IsZero() && missed < maxJobFindings {
+			missed++
+			d.add(jobMissed, j.Name, "job %s has missed its call of %s, because no node could make it in time", j.Name, j.Missed.Format(time.RFC3339)).
+				remedy("; make the call yourself if you need it: only the latest call within catch_up is caught up")
+		}
+
 		switch {
-		case !j.HasLeader && called[j.Function] && j.hasDefaultName(): // a new schedule or new arguments have replaced it
 		case j.Late > maxJobLateness && overdue < maxJobFindings:
 			overdue++
 			f := d.add(jobOverdue, j.Name, "job %s has not made its call of %s", j.Name, j.Due.Format(time.RFC3339))

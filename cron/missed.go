@@ -1,0 +1,27 @@
+package cron
+
+import "time"
+
+// noteMissed adds to the record the fire times up to now that get no call, and reports whether there
+// are new ones. due is the fire time that is caught up, or zero.
+func (l *leader) noteMissed(due, now time.Time) bool {
+	r := &l.record
+	if r.MissedUntil.Sub(now) > maxSleep { // clocks were corrected
+		r.Missed, r.MissedUntil = time.Time{}, time.Time{}
+	}
+
+	known := r.Claimed
+	if r.MissedUntil.After(known) {
+		known = r.MissedUntil
+	}
+	first := l.times.next(known)
+	if first.IsZero() || first.After(now) || first.Equal(due) {
+		return false
+	}
+
+	r.Missed, r.MissedUntil = first, now
+	return true
+}
+
+// ignoreMissed keeps the fire times up to now from counting as missed.
+func (r *record) ignoreMissed(now time.Time) { r.Missed, r.MissedUntil = time.Time{}, now }
