@@ -125,7 +125,7 @@ protocol.
 
 The output is shell assignments, with the variables that examples/python-client reads.`,
 		Example: `  kith keygen curve reporter --output reporter.env
-  ( set -a; . ./reporter.env; python3 client.py tcp://10.0.0.1:7000 call sum "1 2 3" )`,
+  ( set -a; . ./reporter.env; python3 client.py tcp://10.0.0.1:6000 call sum "1 2 3" )`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if args[0] == "" || len(args[0]) > 255 {

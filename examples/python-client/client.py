@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """A client for kith nodes that needs only pyzmq (Debian: python3-zmq).
 
-    client.py tcp://127.0.0.1:7000 call SUBJECT [BODY]
-    client.py tcp://127.0.0.1:7000 subscribe PREFIX [COUNT]
+    client.py tcp://127.0.0.1:6000 call SUBJECT [BODY]
+    client.py tcp://127.0.0.1:6000 subscribe PREFIX [COUNT]
 
+Use the node's message port ("port" in the peers file), not its control port.
 If the cluster has a key, set these environment variables for CURVE encryption:
 KITH_SERVER_KEY, KITH_CLIENT_KEY (public) and KITH_CLIENT_SECRET.
 docs/wire.md explains the format.
@@ -59,11 +60,11 @@ class Node:
             self.wait(zmq.POLLIN, deadline)
             head, *body = self.socket.recv_multipart(zmq.NOBLOCK)
             if head[0] == REFUSAL:
-                raise Failed("refused: " + head[2:].decode())
+                raise Failed("refused: " + head[2:].decode(errors="replace"))
             if head[0] < OURS:
                 break
         kind, _, id, value, length = struct.unpack_from(">BBQIH", head)
-        return kind, id, value, head[16:16 + length].decode(), b"".join(body)
+        return kind, id, value, head[16:16 + length].decode(errors="replace"), b"".join(body)
 
     def call(self, subject, body=b""):
         """Sends a request and returns the reply. After zmq.Again, the handler may have run."""
@@ -74,7 +75,7 @@ class Node:
             if id == sent and kind == REPLY:
                 return reply
             if id == sent and kind == ERROR:
-                raise Failed(f"status {status} {code}: {reply.decode()}")
+                raise Failed(f"status {status} {code}: {reply.decode(errors='replace')}")
 
     def subscribe(self, prefix):
         """Yields the topic and body of each publication; the topic is None if some were lost."""
@@ -112,13 +113,19 @@ def drain(socket):
     return found
 
 
+def show(*parts):
+    """Prints bytes as they are: a body need not be text."""
+    sys.stdout.buffer.write(b" ".join(parts) + b"\n")
+    sys.stdout.buffer.flush()
+
+
 def main(endpoint, verb, subject, extra=None):
     node = Node(endpoint)
     if verb == "call":
-        print(node.call(subject, (extra or "").encode()).decode())
+        show(node.call(subject, os.fsencode(extra or "")))
     else:
         for n, (topic, body) in enumerate(node.subscribe(subject), 1):
-            print("lost" if topic is None else topic, body.decode(), flush=True)
+            show(b"lost" if topic is None else topic.encode(), body)
             if extra and n == int(extra):
                 return
 

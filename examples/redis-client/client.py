@@ -18,7 +18,8 @@ class Cluster:
     """The functions of a cluster. Threads may share an object."""
 
     def __init__(self, url, user="", source="python"):
-        self.redis = redis.Redis.from_url(url)
+        # By default, redis-py 8 gives up after 5 s, also while BLPOP waits for a result.
+        self.redis = redis.Redis.from_url(url, socket_timeout=None)
         self.database = self.redis.connection_pool.connection_kwargs.get("db", 0)
         self.caller = {"user": user, "source": source}
 

@@ -137,6 +137,16 @@ func TestPythonClients(t *testing.T) {
 			t.Errorf("%s %s prints %q, want %q", tc.function, tc.args, out, tc.want)
 		}
 	}
+
+	// redis-py 8 has a default for the socket timeout. No gateway serves the database 9.
+	cmd := exec.CommandContext(t.Context(), python, "-B", "-c", `
+import client, functools, redis, sys
+redis.Redis.from_url = functools.partial(redis.Redis.from_url, socket_timeout=0.05)
+client.Cluster(sys.argv[1] + "?db=9").call("echo", timeout=0.3)`, s.url())
+	cmd.Dir = filepath.Dir(script)
+	if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "no reply after 0.3 s") {
+		t.Errorf("a call that outlasts the socket timeout prints %s", out)
+	}
 }
 
 func TestLateSubscriber(t *testing.T) {

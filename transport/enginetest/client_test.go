@@ -241,13 +241,23 @@ func TestPythonClient(t *testing.T) {
 			t.Errorf("a call that fails: %v, %q", err, out)
 		}
 
+		echo := func(_ context.Context, r transport.Message) (transport.Message, error) {
+			return transport.Message{Body: r.Body}, nil
+		}
+		if err := m.Handle("binary", echo); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := run("call", "binary", "\xff").CombinedOutput(); err != nil || string(out) != "\xff\n" {
+			t.Errorf("a call with binary data: %v, %q", err, out)
+		}
+
 		subscriber := process.Start(t, run("subscribe", "news.", "2"))
 		subscriber.AwaitLine(t, "subscribed")
-		for _, topic := range []string{"news.a 1", "gossip -", "news.b 2"} {
+		for _, topic := range []string{"news.a 1", "gossip -", "news.b \xff"} {
 			topic, body, _ := strings.Cut(topic, " ")
 			_, _ = m.Publish(t.Context(), topic, []byte(body))
 		}
-		if err := subscriber.Wait(); err != nil || subscriber.Stdout.String() != "subscribed\nnews.a 1\nnews.b 2\n" {
+		if err := subscriber.Wait(); err != nil || subscriber.Stdout.String() != "subscribed\nnews.a 1\nnews.b \xff\n" {
 			t.Errorf("subscribe: %v, %q", err, &subscriber.Stdout)
 		}
 	})
