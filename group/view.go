@@ -22,6 +22,9 @@ type MemberInfo struct {
 	Position     int           // 0 is the leader's
 	Session      uint64        // the ID of the session that it belongs to
 	Self         bool          // it belongs to the session of the node or client that reads
+	// TTL is that of its session, which may have stretched: how long a takeover waits after it has
+	// become silent. A new Raft leader counts it from the start.
+	TTL time.Duration
 
 	// Index repeats Position.
 	//
@@ -41,11 +44,13 @@ func newMemberInfo(i queue.Info) MemberInfo {
 		Position: i.Position,
 		Session:  i.Session,
 		Self:     i.Self,
+		TTL:      i.TTL,
 		Index:    i.Position,
 	}
 }
 
-// String describes the member in one line, with the beginning of its data.
+// String describes the member in one line, with the beginning of its data, and its TTL if
+// that is longer than the default.
 func (m MemberInfo) String() string {
 	return queue.Info{
 		Name:    m.Name,
@@ -56,6 +61,7 @@ func (m MemberInfo) String() string {
 		Age:     m.Age,
 		Revoked: m.Revoked,
 		Self:    m.Self,
+		TTL:     m.TTL,
 	}.String()
 }
 

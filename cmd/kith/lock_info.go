@@ -60,7 +60,8 @@ func (a *app) explainCommand() *cobra.Command {
 		Short:   "show the holders and waiters of a lock, or the members of a group",
 		Long: `Shows who holds the lock, since when and with which token, and who waits for it, in
 order; or the members of the group. It marks holders that were revoked ("kith revoke")
-but have not released the lock yet.`,
+but have not released the lock yet. TTL is how long a takeover waits for a holder that has
+become silent.`,
 		Example: `  kith explain lock backup
   kith explain group db --json`,
 		Args: kindArgs,
@@ -82,13 +83,14 @@ func (a *app) printQueue(q client.Queue, lock bool) {
 	if lock {
 		a.say("%s may be held by %s at a time", q.Name, phrase.Count(max(q.Limit, 1), "holder"))
 	}
-	t := newTable("POSITION", "NAME", "STATE", "TOKEN", "SINCE", "NODE", "DATA")
+	t := newTable("POSITION", "NAME", "STATE", "TOKEN", "SINCE", "NODE", "TTL", "DATA")
 	for _, p := range q.Slots {
 		data := ""
 		if len(p.Data) > 0 {
 			data = excerpt(p.Data)
 		}
-		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(p, lock), p.Token, span(time.Duration(p.Age)), orDash(p.Node), data)
+		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(p, lock), p.Token, span(time.Duration(p.Age)), orDash(p.Node),
+			span(time.Duration(p.TTL)), data)
 	}
 	a.printTable(t)
 	if q.Omitted > 0 {

@@ -174,7 +174,6 @@ func newSlot(m *state.Machine, s *state.Slot) (slot client.Slot, owner string) {
 	bare := *s
 	bare.Data = nil
 	i := queue.Describe(m, &bare)
-	session, _ := m.Session(s.Session)
 
 	attempt := ""
 	if i.Client != "" {
@@ -189,7 +188,7 @@ func newSlot(m *state.Machine, s *state.Slot) (slot client.Slot, owner string) {
 		Attempt: attempt,
 		Data:    s.Data,
 		Age:     client.Millis(i.Age),
-		TTL:     client.Millis(time.Duration(session.TTL) * time.Millisecond),
+		TTL:     client.Millis(i.TTL),
 		Revoked: i.Revoked,
 	}, i.Client
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -18,6 +19,7 @@ type Info struct {
 	Position           int
 	Session            uint64
 	Self               bool
+	TTL                time.Duration
 }
 
 // Describe returns what users see of a slot in m, without Position and Self. The caller owns the
@@ -31,6 +33,9 @@ func Describe(m *state.Machine, s *state.Slot) Info {
 		Session: s.Session,
 	}
 	i.Node, i.Client = m.SessionOwner(s.Session)
+	if session, ok := m.Session(s.Session); ok {
+		i.TTL = time.Duration(session.TTL) * time.Millisecond
+	}
 	if len(s.Data) > 0 {
 		i.Data = bytes.Clone(s.Data)
 	}
@@ -68,6 +73,9 @@ func (i Info) String() string {
 	}
 
 	text += fmt.Sprintf(", token %d, for %v", i.Token, i.Age)
+	if i.TTL > timeouts.UsualTTL {
+		text += fmt.Sprintf(", TTL %v", i.TTL)
+	}
 	if i.Revoked {
 		text += ", revoked"
 	}

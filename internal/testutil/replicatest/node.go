@@ -255,7 +255,7 @@ func (n *Node) Session(ctx context.Context) (replica.Session, error) {
 	if s, ok := n.live(); ok {
 		return s, nil
 	}
-	r, err := n.Propose(ctx, &statepb.Command{Op: &statepb.Command_OpenSession{OpenSession: &statepb.OpenSession{Member: n.ID, TtlMs: 10_000}}})
+	r, err := n.Propose(ctx, &statepb.Command{Op: &statepb.Command_OpenSession{OpenSession: &statepb.OpenSession{Member: n.ID, TtlMs: 5_000}}})
 	if err != nil {
 		return replica.Session{}, err
 	}

@@ -121,5 +121,8 @@ func Repair(round, ttl time.Duration) time.Duration {
 // IsPunctual reports whether a node with this delay has much more time than a leader that is late.
 func IsPunctual(delay, leaders time.Duration) bool { return leaders >= Tick && delay <= leaders/4 }
 
+// UsualTTL is the default TTL of sessions. Explanations and notices point out a longer one.
+const UsualTTL = 5 * time.Second
+
 // Ticks returns the number of whole ticks in d, which must not be negative.
 func Ticks(d time.Duration) uint64 { return uint64(d / Tick) }
