@@ -3,6 +3,7 @@ package web
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kith-go/kith"
@@ -47,6 +48,27 @@ func TestPageShowsNotices(t *testing.T) {
 	page.awaitText("#findings", "the next owner replays")
 	page.awaitText("#verdict", "The node is healthy")
 	page.screenshots("notice")
+}
+
+// TestPageCountsJobOnce: all nodes know of a failed job, and none of them is at fault.
+func TestPageCountsJobOnce(t *testing.T) {
+	long.Test(t)
+	browser := startBrowser(t)
+	c := kithtest.Start(t, 3, kithtest.Options{})
+	node := c.Node("alpha")
+
+	const record = `{"next": "2999-01-01T00:00:00Z", "claimed": "2020-01-01T00:00:00Z", "last": {"error": "no space"}}`
+	if _, err := node.KV().Set(t.Context(), "cron/report", []byte(record)); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range c.Nodes() {
+		c.Await("the finding", func() bool { return strings.Contains(fmt.Sprint(n.Status().Findings), "job report") })
+	}
+
+	page := open(t, browser, serve(t, node).url+"/ui#token="+readToken)
+	page.awaitText("#checks", "Examined at")
+	page.awaitText("#findings", "job report has failed")
+	page.awaitText("#verdict", "one thing needs attention")
 }
 
 // checkRawError: an error of the program neither fills the headline nor turns prose into code.

@@ -15,6 +15,9 @@ var (
 	versionsDiffer = kind{"versions-differ", warning, aboutVersions, 0}
 )
 
+// clusterWide are the warnings that every node has about the same thing, which is no fault of that node.
+var clusterWide = []kind{jobFails, jobOverdue, backupOld, journalReplay, journalRequestID, journalReshard, peerNotOnServer}
+
 // ownFindings adds what nodes say about themselves.
 func (d *diagnosis) ownFindings() {
 	d.repeat(reportedProblem, 1, func(n Report) []string { return n.Faults })
@@ -29,7 +32,7 @@ func (d *diagnosis) ownFindings() {
 }
 
 // repeat adds the sentences of nodes, after their names. A sentence that more than few nodes have is
-// one finding. One without a code gets the kind unknown.
+// one finding. One without a code gets the kind unknown. One that is [clusterWide] names no node.
 func (d *diagnosis) repeat(unknown kind, few int, sentences func(Report) []string) {
 	by, found := make(map[string][]string), make(map[string]Finding)
 	for _, n := range d.nodes {
@@ -42,6 +45,11 @@ func (d *diagnosis) repeat(unknown kind, few int, sentences func(Report) []strin
 	}
 
 	for _, text := range slices.Sorted(maps.Keys(by)) {
+		if f := found[text]; slices.ContainsFunc(clusterWide, func(k kind) bool { return k.code == f.Code }) {
+			d.addOnce(f)
+			continue
+		}
+
 		size := 1
 		if len(by[text]) > few {
 			size = len(by[text])
@@ -54,6 +62,13 @@ func (d *diagnosis) repeat(unknown kind, few int, sentences func(Report) []strin
 			}
 			d.findings = append(d.findings, f)
 		}
+	}
+}
+
+// addOnce adds a finding unless there is one with its cause. Remedies can differ between nodes.
+func (d *diagnosis) addOnce(f Finding) {
+	if !d.has(func(other Finding) bool { return other.Code == f.Code && other.Cause == f.Cause }) {
+		d.findings = append(d.findings, f)
 	}
 }
 
