@@ -1,6 +1,9 @@
 package doctor
 
 import (
+	"net/netip"
+	"slices"
+
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtype"
@@ -39,6 +42,7 @@ func (m *Monitor) facts() *health.Node {
 	m.describePeersList(f, list)
 	countMembers(&f.Status, members)
 	f.Live = livePeers(list, members)
+	f.Hosts = hostsOf(health.Voters(f.Consensus), members)
 	f.Missing = withoutRunning(Missing(list, members, m.Gossip.SeedPeers()), f.Consensus, &m.Greetings)
 	for _, p := range f.Missing {
 		f.Status.Missing = append(f.Status.Missing, p.MissingPeer)
@@ -51,6 +55,7 @@ func (m *Monitor) facts() *health.Node {
 		f.StateLimit, f.LockLimit = uint64(usage.KeysQuota), uint64(usage.OtherQuota)
 		f.LockBytes = uint64(machine.Size() - usage.Keys)
 		f.EventBytes = f.LockBytes - uint64(usage.Other)
+		f.SilentHolders = silentHolders(machine, f.Consensus, members)
 	})
 	return f
 }
@@ -95,4 +100,15 @@ func countMembers(s *kithtype.Status, members []membership.Member) {
 			s.Unreachable++
 		}
 	}
+}
+
+// hostsOf returns the IP addresses of the members with these names.
+func hostsOf(names []string, members []membership.Member) map[string]netip.Addr {
+	hosts := make(map[string]netip.Addr, len(names))
+	for _, m := range members {
+		if slices.Contains(names, m.Name) {
+			hosts[m.Name] = m.Addr.Addr()
+		}
+	}
+	return hosts
 }

@@ -59,6 +59,8 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.missingPeers(n)
 	d.livePeers(n)
 	d.leadership(n)
+	d.failover(n)
+	d.takeovers(n)
 	d.members()
 	if n.Consensus.State == "leader" { // only the leader knows which members work
 		d.zones()

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
@@ -39,6 +40,9 @@ type Node struct {
 
 	// Sentences of the log queue, of the lookups in DNS, and of Config.Problems and Node.AddProblems.
 	Log, DNS, Problems []string
+
+	SilentHolders []SilentHolder
+	Hosts         map[string]netip.Addr // the IP addresses of the voters, by name, as far as gossip knows them
 
 	Join []string // sentences about the addresses to join
 

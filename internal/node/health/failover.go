@@ -1,0 +1,47 @@
+package health
+
+import (
+	"net/netip"
+
+	"github.com/kith-go/kith/internal/phrase"
+)
+
+var (
+	// The cluster has several machines, and writes stop if a certain one fails. Two machines need a third.
+	noFailover = kind{"no-failover", notice, aboutQuorum, 0}
+)
+
+// failover adds that several machines depend on one of them. A cluster of one node, or with all its
+// voters on one machine, is not expected to fail over.
+func (d *diagnosis) failover(n *Node) {
+	const onlyVoter = "there is no failover: %s is the only voter, and writes stop if it fails"
+
+	switch voters := Voters(n.Consensus); {
+	case len(voters) != 1:
+		d.sharedHost(voters, n.Hosts)
+	case n.List.Listed > 2:
+		d.add(noFailover, voters[0], onlyVoter, voters[0]).remedy("; three nodes vote once three peers work steadily")
+	case n.List.Listed == 2:
+		d.add(noFailover, voters[0], onlyVoter, voters[0]).
+			remedy("; add a third machine: a small one with `kith agent --tie-breaker` is enough")
+	case len(n.Consensus.Observers) > 0:
+		d.add(noFailover, voters[0], onlyVoter, voters[0]).remedy("; run nodes that are not observers on three machines")
+	}
+}
+
+// sharedHost adds that a majority of the voters has one IP address, and the others do not.
+func (d *diagnosis) sharedHost(voters []string, hosts map[string]netip.Addr) {
+	at := make(map[netip.Addr][]string)
+	for _, name := range voters {
+		if host := hosts[name]; host.IsValid() && !host.IsLoopback() {
+			at[host] = append(at[host], name)
+		}
+	}
+
+	for host, names := range at {
+		if len(at) > 1 && 2*len(names) > len(voters) {
+			d.add(noFailover, "", "the voters %s share the address %s, and writes stop if that machine fails", phrase.List(names), host).
+				remedy("; give each voter its own machine")
+		}
+	}
+}
