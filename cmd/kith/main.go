@@ -47,6 +47,7 @@ type app struct {
 	// Flags that several commands have.
 	asJSON            bool
 	allNodes          bool
+	showTags          bool
 	api, node         string
 	tokenFile, caFile string
 }

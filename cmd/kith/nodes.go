@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/membership"
 )
 
@@ -30,13 +33,18 @@ is interrupted, which is exit code 0, or until the agent ends (code 4). On a ter
 redraws the table. Elsewhere it prints a line for every change, or with --json an object,
 the first one for the initial state.`,
 		Example: `  kith nodes
+  kith nodes --tags
   kith nodes --watch
   kith nodes --json --api 10.0.0.1:2033 --token-file token | jq '.nodes[].name'`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "continue and show every change")
 	cmd.Flags().BoolVar(&a.allNodes, "all", false, "list every node of a large cluster")
+	cmd.Flags().BoolVar(&a.showTags, "tags", false, "show the tags of each node")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
+		if watch && a.showTags {
+			return usageError(errors.New("--watch does not follow tags; give either --watch or --tags"))
+		}
 		if watch {
 			return a.watchNodes(ctx, c)
 		}
@@ -66,7 +74,7 @@ const invalidPeersFile = "the newest peers list is invalid or unavailable, the l
 func (a *app) nodesTable(nodes client.Nodes, since func(time.Time) string) string {
 	hasFile := slices.ContainsFunc(nodes.Nodes, func(n client.NodeInfo) bool { return n.InPeersFile })
 	zones := slices.ContainsFunc(nodes.Nodes, func(n client.NodeInfo) bool { return n.Zone != "" })
-	t := newTable("PID", "NAME", "STATUS", "ADDRESS", "ZONE", "RTT", "SINCE", "VERSION", "NOTE")
+	t := newTable("PID", "NAME", "STATUS", "ADDRESS", "ZONE", "RTT", "SINCE", "VERSION", "TAGS", "NOTE")
 	rows, rest := fold(nodes.Nodes, a.allNodes, rankOfNode)
 	mixed := zones || len(nodes.Nodes) > maxRows || slices.ContainsFunc(rows, func(n client.NodeInfo) bool { return n.Observer })
 	for _, n := range rows {
@@ -78,10 +86,13 @@ func (a *app) nodesTable(nodes client.Nodes, since func(time.Time) string) strin
 			pid = fmt.Sprint(n.PID)
 		}
 		t.add(pid, n.Name, cell{n.Status, statusStyles[n.Status]}, orDash(n.Address), orDash(n.Zone), rtt,
-			since(n.Since), orDash(n.Version), cell{nodeNote(n, hasFile, mixed), faint})
+			since(n.Since), orDash(n.Version), orDash(tagList(n.Tags)), cell{nodeNote(n, hasFile, mixed), faint})
 	}
 	if !zones {
 		t.removeColumn("ZONE")
+	}
+	if !a.showTags {
+		t.removeColumn("TAGS")
 	}
 
 	text := t.render(a.paint)
@@ -92,6 +103,15 @@ func (a *app) nodesTable(nodes client.Nodes, since func(time.Time) string) strin
 		text += "\n" + a.paint(invalidPeersFile, doubt) + "\n"
 	}
 	return text
+}
+
+// tagList returns key=value for each tag, sorted by key.
+func tagList(tags map[string]string) string {
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		pairs = append(pairs, phrase.Word(key)+"="+phrase.Word(tags[key]))
+	}
+	return strings.Join(pairs, ",")
 }
 
 // nodeNote returns the last column. Voters are marked only in a table that has others to tell them

@@ -110,6 +110,18 @@ func serveHandler(t *testing.T, h http.Handler) string {
 	return srv.Listener.Addr().String()
 }
 
+func TestNodesShowsTags(t *testing.T) {
+	f := newFakeNode()
+	f.members[1].Tags = map[string]string{"role": "cache", "rack": "row 7"}
+	api := serveFake(t, f, "")
+
+	cli(t, "nodes", "--tags", "--api", api).want(t, exitOK, "TAGS", "rack='row 7',role=cache")
+	cli(t, "nodes", "--tags", "--watch", "--api", api).want(t, exitUsage, "either")
+	if out := cli(t, "nodes", "--api", api).out; strings.Contains(out, "TAGS") {
+		t.Errorf("without --tags:\n%s", out)
+	}
+}
+
 func TestNodes(t *testing.T) {
 	f := newFakeNode()
 	api := serveFake(t, f, "")

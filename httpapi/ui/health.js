@@ -164,7 +164,7 @@ export function nodeTable(state) {
 function rowsTable(caption, entries, status) {
 	const rows = entries.map(({ peer, node, member, sick, old }) => el("tr", { class: sick && "sick" },
 		el("th", { scope: "row" }, name(peer.name), el("small", {}, peer.address), node.zone && el("small", {}, "zone ", node.zone),
-			node.self && el("small", {}, "asked by this page")),
+			tags(node), node.self && el("small", {}, "asked by this page")),
 		el("td", {}, gossip(node)),
 		el("td", {}, node.observer ? role("observer", old) : consensus(peer, member, status, old)),
 		el("td", {}, node.observer ? "–" : [configuration(peer, status), differences(peer).map((text) => el("small", {}, prose(text)))]),
@@ -174,6 +174,12 @@ function rowsTable(caption, entries, status) {
 		el("thead", {}, el("tr", {}, ["Node", "Gossip", "Con\u00adsensus", "Configu\u00adration"].map((title) => el("th", { scope: "col" }, title)),
 			el("th", { scope: "col", ...wideNumeric }, "Round trip"))),
 		el("tbody", {}, rows)));
+}
+
+/** tags returns the labels of a node, without the one that repeats its zone. */
+function tags(node) {
+	const pairs = Object.entries(node.tags ?? {}).filter(([key, value]) => key !== "zone" || value !== node.zone);
+	return pairs.length > 0 && el("small", { class: "tags" }, pairs.map(([key, value], i) => [i > 0 && ", ", name(`${key}=${value}`)]));
 }
 
 function gossip(node) {
