@@ -1422,6 +1422,7 @@ components:
         cause: {type: string, description: Why it is stuck}
         scheduling_delay_ns: {type: integer, format: int64, description: How long it waits for a processor after each message}
         failing_ns: {type: integer, format: int64, description: How long it has been stuck or silent}
+        reach: {type: integer, description: 'How many voters this voter reaches, including itself. Only the leader knows it, of the others'}
         snapshot_sent: {type: integer, format: int64, description: How many bytes of a snapshot it has received}
         snapshot_total: {type: integer, format: int64, description: The size of that snapshot}
     Agreement:

@@ -173,6 +173,9 @@ type ConsensusMember struct {
 	Cause string `json:"cause,omitempty"`
 	// Failing is how long the member has been stuck or silent under this leader.
 	Failing time.Duration `json:"failing_ns,omitzero"`
+	// Reach is the number of voters that this voter last reported to reach, including itself, 0 if
+	// unknown. Only the leader sets it, for the other voters.
+	Reach int `json:"reach,omitzero"`
 	// SchedulingDelay is that of the member, as far as it has reported one to the answering node.
 	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
 	// SnapshotSent is how many bytes of a snapshot the member has received so far.

@@ -37,6 +37,8 @@ type agentOptions struct {
 	sockets   socketOptions
 	retire    bool
 	warnings  []string // about the flags
+
+	tieBreaker bool
 }
 
 func (a *app) agentCommand() *cobra.Command {
@@ -95,6 +97,7 @@ its name, the agent fails with the reason.`,
 	f.StringVar(&o.config.Advertise, "advertise", "", "IP address or name of the `host` at which other nodes reach this one, behind NAT (default: found out)")
 	f.StringVar(&o.config.Bind, "bind", "", "IP `address` on which the control port and the message port listen (default: all addresses)")
 	f.BoolVar(&o.config.Observer, "observer", false, "run without a disk and a vote, outside the peers list; needs the key, and --join or the voters' peers file")
+	f.BoolVar(&o.tieBreaker, "tie-breaker", false, "vote, but hand leadership on to another voter; for a small or distant third machine")
 	f.BoolVar(&o.config.WritePeers, "write-peers", false, "write the list that the cluster has agreed on to the peers file")
 	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list (default: never)")
 	f.BoolVar(&o.retire, "retire-on-stop", false, "remove this node from the peers list when the agent is stopped, for machines that do not return")
@@ -149,6 +152,11 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	}
 	if o.config.Zone, err = a.agentZone(o.config.Zone); err != nil {
 		return usageError(err)
+	}
+	if o.tieBreaker {
+		if err := markTieBreaker(&o.config); err != nil {
+			return usageError(err)
+		}
 	}
 
 	log, logs := logqueue.Wrap(log) // one queue for the node and all around it
@@ -215,6 +223,10 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	if o.quota != 0 {
 		running := ctx
 		services.Go(func() { applyQuota(running, node, o.quota) })
+	}
+	if o.tieBreaker {
+		running := ctx
+		services.Go(func() { runTieBreaker(running, node) })
 	}
 	ctx, waitForSockets := o.sockets.serve(ctx, node, log)
 	err = a.serveNode(ctx, node, &services, o)

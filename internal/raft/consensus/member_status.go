@@ -87,6 +87,9 @@ func (l *leader) addProgress(members []MemberStatus) {
 		} else if f := l.follower(s.RaftID); f != nil && f.role != planner.Admitted {
 			s.Match, s.Lag = f.match, last-min(last, f.match)
 			s.Active, s.Verdict, s.Cause, s.Failing = f.Verdict != verdict.Silent, f.Verdict.String(), f.Cause, f.Failing
+			if s.Voter {
+				s.Reach = int(f.link.Report().Reach)
+			}
 			s.Connected = s.Connected && s.Active && (!s.Voter || l.patience.IsActive(s.RaftID) || !l.hasLostMajority())
 		}
 	}
