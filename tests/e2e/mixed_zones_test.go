@@ -3,10 +3,12 @@
 package e2e
 
 import (
+	"context"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith/peers"
 )
@@ -29,22 +31,22 @@ func testMixedZones(t *testing.T, old string) {
 	// Three nodes in one zone leave three votes: two of them lose theirs.
 	c.lead("echo")
 	c.setZones("aaabc")
-	c.awaitSpread("aaabc")
+	c.awaitVotes("echo", "aaabc", "abc")
 
 	// At least one of alpha and bravo has no vote yet.
 	c.setZones("bcaaa")
-	c.awaitVoters("alpha", "bravo", "echo")
+	c.awaitVotes("echo", "bcaaa", "abc")
 
 	c.lead("alpha")
 	c.setZones("aabac")
 	if spreadsVotes(*previous) {
-		c.awaitVoters("alpha", "charlie", "echo")
+		c.awaitVotes("alpha", "aabac", "abc")
 	} else {
-		c.awaitVoters(c.Names...)
+		c.awaitVotes("alpha", "aabac", "aaabc")
 	}
 
 	c.lead("echo")
-	c.awaitSpread("aabac")
+	c.awaitVotes("echo", "aabac", "abc")
 	c.Kill("alpha", "bravo", "delta")
 	c.awaitWrites("writes without zone a")
 
@@ -78,12 +80,18 @@ func (c *mixedCluster) zoneOf(name, zones string) string {
 	return string(zones[slices.Index(c.Names, name)])
 }
 
-// awaitSpread waits until the leader has one voter in each of three zones, and no pending change.
-func (c *mixedCluster) awaitSpread(zones string) {
+// awaitVotes waits until the sorted zones of the voters are want, and no change is pending. It does
+// not name the voters: a leader keeps its own vote, and on a busy machine any voter can become the leader.
+//
+// Releases can differ in the votes that they want, so meanwhile it returns leadership to the named node.
+func (c *mixedCluster) awaitVotes(leader, zones, want string) {
 	c.T.Helper()
-	c.Eventually("one vote in each zone", func() bool {
-		s, _ := c.Status(c.Leader())
+	c.Eventually("votes in the zones "+want, func() bool {
+		ctx, cancel := context.WithTimeout(c.T.Context(), 2*time.Second)
+		defer cancel()
+		_ = c.Node(leader).Lead(ctx) // it fails if another leader has already moved that vote
 
+		s, _ := c.Status(c.Leader())
 		var votes []string
 		for _, m := range s.Members {
 			if m.Voter {
@@ -91,7 +99,7 @@ func (c *mixedCluster) awaitSpread(zones string) {
 			}
 		}
 		slices.Sort(votes)
-		return strings.Join(votes, "") == "abc" && len(s.Pending) == 0
+		return strings.Join(votes, "") == want && len(s.Pending) == 0
 	})
 	c.awaitWrites("writes with these voters")
 }
