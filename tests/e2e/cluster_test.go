@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,6 +39,7 @@ type cluster struct {
 	Stderr func(name string) *os.File
 	// Programs has the test binaries of nodes that do not run this one. It must not change while a node starts.
 	Programs map[string]string
+	LogLevel slog.Level // of the nodes
 
 	logs       string
 	wg         sync.WaitGroup // waits for the exit of processes
@@ -86,9 +88,9 @@ func (c *cluster) Config(name string) Config {
 		path = filepath.Join(c.Dir, "peers.json")
 	}
 	if slices.Contains(c.Observers, name) {
-		return Config{Name: name, PeersPath: path, Observer: true}
+		return Config{Name: name, PeersPath: path, Observer: true, LogLevel: c.LogLevel}
 	}
-	return Config{Name: name, PeersPath: path, Dir: c.NodeDir(name)}
+	return Config{Name: name, PeersPath: path, Dir: c.NodeDir(name), LogLevel: c.LogLevel}
 }
 
 // Others returns the names of all nodes but one.

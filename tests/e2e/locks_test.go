@@ -4,6 +4,10 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -57,10 +61,29 @@ func finish(h *Holder) {
 	}
 }
 
+// awaitSentinels waits until all other nodes would detect a crash of this one (S12). A node can be
+// ready before that. The nodes must log at the debug level.
+func (c *cluster) awaitSentinels(name string) {
+	c.T.Helper()
+	for _, voter := range c.Others(name) {
+		c.Eventually("a sentinel from "+voter+" to "+name, func() bool {
+			target, _ := c.Status(name)
+			opened := fmt.Sprintf(`"sentinel opened" process=%d .*direct=true peer_incarnation=%d\b`, c.Node(voter).PID(), target.Incarnation)
+			log, _ := os.ReadFile(c.LogPath(voter))
+
+			s, _ := c.Status(voter)
+			connected := slices.ContainsFunc(s.Members, func(m kith.ConsensusMember) bool { return m.Name == name && m.Connected })
+			return connected && regexp.MustCompile(opened).Match(log)
+		})
+	}
+}
+
 // TestLockOfKilledProcessIsFreeAtOnce kills the process of a holder, at times the leader: the
 // next one holds after a small part of the session's time.
 func TestLockOfKilledProcessIsFreeAtOnce(t *testing.T) {
-	c := startCluster(t, "alpha", "bravo", "charlie")
+	c := newCluster(t, "alpha", "bravo", "charlie")
+	c.LogLevel = slog.LevelDebug
+	c.Heal() // starts all nodes
 	for round := range 6 {
 		victim := c.Leader()
 		if round%2 == 0 {
@@ -68,6 +91,7 @@ func TestLockOfKilledProcessIsFreeAtOnce(t *testing.T) {
 		}
 		q := []Queue{Lock, Group}[round/2%2]
 		first, granted := c.handover(victim, q)
+		c.awaitSentinels(victim)
 		killed := time.Now()
 		c.Kill(victim)
 		second, at := granted()

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/kith-go/kith"
@@ -21,6 +22,7 @@ type Config struct {
 	Name, PeersPath, Dir string
 	UID                  int           // to become before anything else; 0: as started
 	LongestTTL           time.Duration // 0: the session does not stretch
+	LogLevel             slog.Level
 
 	// For a node without a peers file. Nodes of 0.3.0 ignore these fields.
 	Join, Key string
@@ -80,7 +82,8 @@ type response struct {
 // Status is the status that a node reports.
 type Status struct {
 	kith.ConsensusStatus
-	Problems []string
+	Problems    []string
+	Incarnation uint64
 }
 
 // sentinels are the errors that errors.Is finds in a response.

@@ -93,7 +93,7 @@ func start(ctx context.Context, config string) (*kith.Node, error) {
 			return nil, err
 		}
 	}
-	log := slog.New(slog.NewTextHandler(os.Stderr, nil)).With("process", os.Getpid())
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: c.LogLevel})).With("process", os.Getpid())
 	return kith.Start(ctx, kith.Config{
 		Name:      c.Name,
 		PeersPath: c.PeersPath,
@@ -142,8 +142,9 @@ func (s *server) do(ctx context.Context, q request, r *response) (err error) {
 		r.Status = &Status{ConsensusStatus: *s.node.Status().Consensus}
 		return s.node.CheckReady(ctx)
 	case q.Status:
-		r.Status = &Status{Problems: s.node.Status().Problems}
-		if c := s.node.Status().Consensus; c != nil {
+		status := s.node.Status()
+		r.Status = &Status{Problems: status.Problems, Incarnation: uint64(status.Incarnation)}
+		if c := status.Consensus; c != nil {
 			r.Status.ConsensusStatus = *c
 		}
 	case q.Acquire != nil:

@@ -62,6 +62,7 @@ func (h crashHost) DialSentinel(id uint64, addr string, incarnation uint64, open
 				opened(verdict)
 				m.served.reached(id)
 			})
+			m.log.Debug("sentinel opened", "node", to.GetName(), "direct", verdict.IsDirect(), "peer_incarnation", incarnation)
 		})
 	}
 
