@@ -68,15 +68,23 @@ func TestTimersSurviveAKill(t *testing.T) {
 		})
 		return id
 	}
-	kept, canceled := ofCharlie(), ofCharlie()
-
-	for _, r := range [][2]string{
-		{http.MethodPut, canceled + "?after=2s"},
-		{http.MethodDelete, canceled},
-		{http.MethodPut, kept + "?after=3s"},
-	} {
-		replicas.Await(t, r[0]+" "+r[1], func() bool { return ask(r[0], r[1]) != "" })
+	do := func(method, path string) {
+		replicas.Await(t, method+" "+path, func() bool { return ask(method, path) != "" })
 	}
+
+	// A timer that is canceled too late may fire. On a slow machine, try a new one with more time.
+	kept, canceled, after := ofCharlie(), "", 2*time.Second
+	for ; ; after *= 2 {
+		canceled = ofCharlie()
+		began := time.Now()
+		do(http.MethodPut, fmt.Sprint(canceled, "?after=", after))
+		do(http.MethodDelete, canceled)
+		if time.Since(began) < after {
+			break
+		}
+	}
+
+	do(http.MethodPut, fmt.Sprint(kept, "?after=", after+time.Second))
 	charlie.Kill()
 
 	fired := func(id string) bool {
