@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // A holder slows down and then loses power. All other nodes show its TTL until the takeover.
@@ -19,8 +20,8 @@ func TestLongTakeoverIsExplained(t *testing.T) {
 	for _, role := range holderRoles {
 		t.Run(role, func(t *testing.T) {
 			withObservers(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, _ []*kith.Node) {
-				holder := nodeByRole(t, c, role)
-				mustAcquire(t, holder, "l")
+				holder := sim.NodeByRole(t, c, role)
+				sim.MustAcquire(t, holder, "l")
 				if _, err := holder.Group("g").Join(t.Context()); err != nil {
 					t.Fatal(err)
 				}
@@ -58,7 +59,7 @@ func TestLongTakeoverIsExplained(t *testing.T) {
 					}
 				}
 
-				mustAcquire(t, other, "l")
+				sim.MustAcquire(t, other, "l")
 				time.Sleep(time.Second)
 				check(false)
 			})
