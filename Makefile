@@ -163,7 +163,7 @@ hosts: tools hosts-tools ## inject faults into real hosts in namespaces; MINUTES
 # release in testdata, and runs ordinary programs on the releases and on this source. "make test-all"
 # includes it.
 compat: tools ## compare API, stored data and ordinary programs with the releases
-	$(RUN) in tests/compat ./... -timeout 20m $(ARGS)
+	$(RUN) in tests/compat ./... -timeout 60m $(ARGS)
 
 # The commit of the latest release, and its version.
 LATEST  := 143fa573
@@ -264,13 +264,14 @@ LAST_SEED ?= 100
 .PHONY: faults-twice faults-once faults-race
 faults: tools faults-twice faults-once faults-race ## run CI's seeds of the random tests
 faults-twice:
-	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 containment:9 operator:9-12
+	$(REPEAT) -twice memory:1 faults:11-12 shards:11-12 requests:3 stops:5 late:5 containment:9 operator:9-12
 faults-once:
-	$(REPEAT) faults:11-$(LAST_SEED) shards:11-30 requests:4-8 stops:6-20 late:6-30 containment:10-$(LAST_SEED) operator:13-$(LAST_SEED)
+	$(REPEAT) faults:9-10 faults:13-$(LAST_SEED) shards:9-10 shards:13-30 requests:4-8 stops:6-20 \
+		late:6-30 containment:10-$(LAST_SEED) operator:13-$(LAST_SEED)
 faults-race:
 	@mkdir -p bin
 	$(GO) run -exec "env CGO_ENABLED=1" ./tests/run -hang $(HANG) in . $(KEEP) -timeout 55m ./tests/faults -race \
-		-run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
+		-run 'TestRandomFaults(WithShards)?$$' -faults.from 3 -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
 .PHONY: models

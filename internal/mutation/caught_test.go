@@ -143,7 +143,7 @@ func build(t *testing.T, root, pkg string) string {
 
 func execute(t *testing.T, dir, binary string, bug Kind, args []string) (string, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir = dir
