@@ -307,7 +307,7 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witne
 	checks.Go(func() { f.checkDoctor(t, c, b, witness) })
 
 	time.Sleep(callTime)
-	b.tally.await(t, lateTakeover, deadTime, func() error { return locks.check(bystander) })
+	b.tally.await(t, lateTakeover, kith.DefaultLongestSessionTTL, func() error { return locks.check(bystander) })
 	checks.Wait()
 	harm.check(t, may)
 
@@ -332,7 +332,11 @@ func (f halfFailure) checkDoctor(t *testing.T, c *kithtest.Cluster, b *budget, w
 	}
 
 	time.Sleep(time.Until(due))
-	b.tally.await(t, lateFinding, recoveryTime, func() error {
+	y := strict
+	if b.sync >= sim.SlowestSync/2 { // an election can take most of the time
+		y = b.tally
+	}
+	y.await(t, lateFinding, recoveryTime, func() error {
 		findings := findFaults(t, c, b, witness)
 		if sim.Blames(findings, f.node.Name()) || f.link && sim.Blames(findings, f.other.Name()) {
 			return nil

@@ -31,6 +31,10 @@ type harmWatch struct {
 	elections, votes []string // one text for each change
 }
 
+// stormElections is how many extra elections one fault may cause: a turn for each of five voters, and
+// one as the fault ends.
+const stormElections = 6
+
 // tolerance is what a fault may cost.
 type tolerance struct {
 	sound      []*kith.Node // they lose nothing
@@ -161,6 +165,9 @@ func (w *harmWatch) checkCluster(t *testing.T, may tolerance) {
 	}
 	if excess >= 3 {
 		may.tally.add(t, manyElections, leaders)
+	}
+	if excess > stormElections {
+		t.Errorf("leadership does not settle: %v", leaders)
 	}
 	if len(w.votes) > may.votes {
 		t.Errorf("%d changes of votes, want at most %d: %q", len(w.votes), may.votes, w.votes)

@@ -131,15 +131,15 @@ func (r *lateRun) watchMembers(ctx context.Context, n *kith.Node) {
 }
 
 func (r *lateRun) watchShards(ctx context.Context, n *kith.Node) {
-	for wakeup.Sleep(ctx, 2*time.Second) {
+	for counted := false; wakeup.Sleep(ctx, 2*time.Second); {
 		s, _ := r.shards.set(n).Status() // a set without workers has none
 		if i := slices.IndexFunc(s.Shards, func(i shard.Info) bool { return i.Quarantine != "" || i.Failed > 0 }); i >= 0 {
 			r.fail(n, "a shard is blamed: %+v", s.Shards[i])
 			return
 		}
-		if i := slices.IndexFunc(s.Shards, func(i shard.Info) bool { return i.Suspect }); i >= 0 {
+		if i := slices.IndexFunc(s.Shards, func(i shard.Info) bool { return i.Suspect }); i >= 0 && !counted {
 			r.budget.tally.add(r.t, suspectShard, fmt.Errorf("%+v", s.Shards[i]))
-			return
+			counted = true
 		}
 		if i := slices.IndexFunc(s.Workers, func(w shard.Worker) bool { return w.Failing || w.Unreachable }); i >= 0 {
 			r.fail(n, "a worker is blamed: %+v", s.Workers[i])

@@ -42,7 +42,8 @@ func TestRandomLateNodes(t *testing.T) {
 		}
 
 		kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
-			r := &lateRun{t: t, c: c, chance: chance, budget: newBudget(opts.Conditions).counted(), names: kithtest.Names(size)}
+			r := &lateRun{t: t, c: c, chance: chance, budget: newBudget(opts.Conditions), names: kithtest.Names(size)}
+			r.budget.tally = slowOrTuned
 			sim.AwaitReady(t, c)
 			for _, observer := range sim.AddObservers(c, chance.IntN(3)) {
 				r.names = append(r.names, observer.Name())

@@ -88,7 +88,10 @@ func TestStrains(t *testing.T) {
 
 // tolerance returns what the strain may cost.
 func (s strain) tolerance(c *kithtest.Cluster, b *budget, node, leader *kith.Node) tolerance {
-	may := tolerance{tally: b.tally, sound: c.Nodes(), clients: s.slow}
+	may := tolerance{sound: c.Nodes()}
+	if s.slow {
+		may.tally, may.clients = b.tally, true
+	}
 	if s.syncs && (s.shared || node == leader) {
 		may.reruns = 1 // a leader that is suddenly slow looks silent
 	}
