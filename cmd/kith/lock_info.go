@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 func (a *app) ownersCommand() *cobra.Command {
@@ -60,8 +61,8 @@ func (a *app) explainCommand() *cobra.Command {
 		Short:   "show the holders and waiters of a lock, or the members of a group",
 		Long: `Shows who holds the lock, since when and with which token, and who waits for it, in
 order; or the members of the group. It marks holders that were revoked ("kith revoke")
-but have not released the lock yet. TTL is how long a takeover waits for a holder that has
-become silent.`,
+but have not released the lock yet. If a holder or the leader has a TTL of more than 5s,
+standard error says how long a takeover would wait.`,
 		Example: `  kith explain lock backup
   kith explain group db --json`,
 		Args: kindArgs,
@@ -83,18 +84,23 @@ func (a *app) printQueue(q client.Queue, lock bool) {
 	if lock {
 		a.say("%s may be held by %s at a time", q.Name, phrase.Count(max(q.Limit, 1), "holder"))
 	}
-	t := newTable("POSITION", "NAME", "STATE", "TOKEN", "SINCE", "NODE", "TTL", "DATA")
+	t := newTable("POSITION", "NAME", "STATE", "TOKEN", "SINCE", "NODE", "DATA")
 	for _, p := range q.Slots {
 		data := ""
 		if len(p.Data) > 0 {
 			data = excerpt(p.Data)
 		}
-		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(p, lock), p.Token, span(time.Duration(p.Age)), orDash(p.Node),
-			span(time.Duration(p.TTL)), data)
+		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(p, lock), p.Token, span(time.Duration(p.Age)), orDash(p.Node), data)
 	}
 	a.printTable(t)
 	if q.Omitted > 0 {
 		a.say("and %d more", q.Omitted)
+	}
+
+	for _, p := range q.Slots {
+		if ttl := time.Duration(p.TTL); ttl > timeouts.UsualTTL && either(lock, p.Holds, p.Position == 0) {
+			a.note("if %s is silent, a takeover waits for its TTL of %s", p.Name, span(ttl))
+		}
 	}
 }
 

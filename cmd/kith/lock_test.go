@@ -112,7 +112,7 @@ func TestLockContention(t *testing.T) {
 	if r := kithWith("owners", "m", "-json").want(t, exitOK); r.out != `["me"]`+"\n" {
 		t.Errorf("owners: %q", r.out)
 	}
-	kithWith("explain", "lock", "m").want(t, exitOK, "1 holder at a time", "holds", "me", "TTL")
+	kithWith("explain", "lock", "m").want(t, exitOK, "1 holder at a time", "holds", "me")
 	q := decode[httpapi.Queue](t, kithWith("explain", "lock", "m", "--json").out)
 	if len(q.Slots) != 1 || q.Slots[0].Token == 0 { // the others have left the queue
 		t.Fatalf("explain: %+v", q)
