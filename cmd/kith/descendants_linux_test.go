@@ -97,6 +97,25 @@ func TestDescendants(t *testing.T) {
 			t.Error("the service was ended")
 		}
 	})
+
+	t.Run("stop script of a nested kith", func(t *testing.T) {
+		self, err := os.Executable()
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir := t.TempDir()
+		p := launch(t, dir, "serve", "outer", "--api", api, "--timeout", "0", "--grace", "0", "--",
+			self, "run", "inner", "--exec", "trap '' TERM; "+stepScript("command"), "--stop", "echo $$ > stopped")
+		wait.Until(t, "kith serves", func() bool { return p.err.String() != "" })
+		launch(t, dir, "call", "outer", "body", "--api", api, "--timeout", "1m")
+		command := awaitStep(t, dir, "command")
+
+		p.signal(t, syscall.SIGTERM)
+		if p.wait(t); alive(command) {
+			t.Error("the inner command runs")
+		}
+		pidIn(t, filepath.Join(dir, "stopped"))
+	})
 }
 
 // TestInheritedDescriptors: the job server of make uses the descriptors 3 and 4.

@@ -55,7 +55,7 @@ func (d *descendants) update(session []processInfo, jobs []int) {
 
 	d.groups = make(map[int]bool)
 	for _, p := range found {
-		if !slices.Contains(jobs, p.group) {
+		if !slices.Contains(jobs, p.group) && !p.holder {
 			parent, runs := d.known[p.parent]
 			d.groups[p.group] = d.groups[p.group] || runs && parent.group != p.group
 		}

@@ -19,10 +19,11 @@ func TestFindDescendants(t *testing.T) {
 		session []processInfo
 		want    map[int]bool
 	}{
-		{"a child", []processInfo{{21, 20, 20, "t", ""}, {20, 10, 20, "t", ""}, {10, 2, 10, "t", ""}}, map[int]bool{20: true}},
-		{"its parent has ended", []processInfo{{20, 1, 20, "t", ""}, {21, 20, 20, "t", ""}}, map[int]bool{20: false}},
-		{"its ID is used again", []processInfo{{20, 1, 20, "later", ""}}, nil},
-		{"orphans of two jobs", []processInfo{{30, 1, 30, "t", "job"}, {40, 1, 40, "t", "other"}}, map[int]bool{30: false}},
+		{"a child", []processInfo{{21, 20, 20, "t", "", false}, {20, 10, 20, "t", "", false}, {10, 2, 10, "t", "", false}}, map[int]bool{20: true}},
+		{"its parent has ended", []processInfo{{20, 1, 20, "t", "", false}, {21, 20, 20, "t", "", false}}, map[int]bool{20: false}},
+		{"its ID is used again", []processInfo{{20, 1, 20, "later", "", false}}, nil},
+		{"orphans of two jobs", []processInfo{{30, 1, 30, "t", "job", false}, {40, 1, 40, "t", "other", false}}, map[int]bool{30: false}},
+		{"a nested holder", []processInfo{{50, 1, 50, "t", "job", true}, {60, 50, 60, "t", "inner", false}}, map[int]bool{60: true}},
 	} {
 		if d.update(step.session, []int{10}); !maps.Equal(d.groups, step.want) {
 			t.Errorf("%s: the groups are %v, want %v", step.what, d.groups, step.want)

@@ -29,7 +29,8 @@
 // timeout(1) and shells with job control start process groups of their own. On Linux, these end with
 // a job that is interrupted: by a signal, a time limit or a lost lock. After a normal exit they
 // continue. They are found by their parents, and orphans by a variable that they have inherited. Such
-// a group gets SIGTERM when its parent has ended, and SIGKILL together with the job.
+// a group gets SIGTERM when its parent has ended, and SIGKILL together with the job. The holder of a
+// nested kith command is spared: it ends after its watchdog, and must still run its stop script.
 //
 // # Limits
 //

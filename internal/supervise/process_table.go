@@ -10,6 +10,7 @@ type processInfo struct {
 	id, parent, group int
 	started           string // tells processes with the same ID apart; never empty
 	mark              string // the value of markVariable
+	holder            bool   // it is the holder of another kith command
 }
 
 // processTable lists the processes of a session. Concurrent callers share the work, because the

@@ -27,7 +27,8 @@ func listProcesses(session int) (all []processInfo) {
 		}
 		// To kill(2), the groups 0 and 1 mean other processes.
 		if p, ok := readProcess(id); ok && p.group > 1 && p.group != ownGroup && p.group != parentGroup {
-			p.mark = readMark(id)
+			environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", id)) // empty for another user
+			p.mark, p.holder = lookUp(environment, markVariable), lookUp(environment, socketVariable) != ""
 			all = append(all, p)
 		}
 	}
@@ -57,7 +58,7 @@ func processIDs() (ids []int) {
 	return ids
 }
 
-// readProcess returns a process without its mark, and false if it has ended.
+// readProcess returns a process without what its environment says, and false if it has ended.
 func readProcess(id int) (processInfo, bool) {
 	// The fields follow "PID (NAME)", where NAME may contain anything.
 	const state, parent, group, started = 0, 1, 2, 19
@@ -73,12 +74,11 @@ func readProcess(id int) (processInfo, bool) {
 	return p, true
 }
 
-// readMark returns the mark of a process, "" if it has none or belongs to another user.
-func readMark(id int) string {
-	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", id))
+// lookUp returns the value of a variable with which a process was started, or "".
+func lookUp(environment []byte, name string) string {
 	for variable := range bytes.SplitSeq(environment, []byte{0}) {
-		if mark, ok := bytes.CutPrefix(variable, []byte(markVariable+"=")); ok {
-			return string(mark)
+		if value, ok := bytes.CutPrefix(variable, []byte(name+"=")); ok {
+			return string(value)
 		}
 	}
 	return ""
