@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 shard.Manager is deprecated for applications only.
+
 package kith_test
 
 import (
@@ -6,13 +8,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/shard"
 )
 
 func errorOf[T any](_ T, err error) error { return err }
@@ -90,5 +98,64 @@ func TestStaleReadsAfterStart(t *testing.T) {
 		for _, err := range empty.Group("g").Stale().Watch(short) {
 			t.Errorf("a watch does not wait for the state: %v", err)
 		}
+	})
+}
+
+// replaying is a replica whose replay ends just after the first View.
+type replaying struct {
+	replica.Replica
+	ended atomic.Bool
+}
+
+func (r *replaying) View(fn func(*state.Machine)) error {
+	if r.ended.Swap(true) {
+		return r.Replica.View(fn)
+	}
+
+	done := make(chan struct{})
+	close(done)
+	return &replica.ReplayError{Done: done}
+}
+
+// TestCallsDuringReplayCatchUp: with a majority, watches and FindShards see what the node has missed.
+func TestCallsDuringReplayCatchUp(t *testing.T) {
+	options := kithtest.Options{Conditions: memnet.Conditions{Delay: 10 * time.Millisecond}}
+	kithtest.Virtual(t, 3, options, func(t *testing.T, c *kithtest.Cluster) {
+		var workers, calls sync.WaitGroup
+		deploy := func(value string, count int) (stop func()) {
+			ctx, cancel := context.WithCancel(t.Context())
+			if _, err := c.Node("alpha").KV().Set(ctx, "k", []byte(value)); err != nil {
+				t.Error(err)
+			}
+			set := c.Node("alpha").Shards("s", count)
+			workers.Go(func() {
+				_ = set.Run(ctx, func(ctx context.Context, _ *shard.Shard) error { <-ctx.Done(); return nil })
+			})
+			time.Sleep(10 * time.Second)
+			return func() { cancel(); workers.Wait() }
+		}
+
+		stop := deploy("old", 1)
+		c.Kill("charlie")
+		stop()
+		defer deploy("new", 2)()
+
+		ctx, node := t.Context(), c.Restart("charlie")
+		if _, err := node.KV().Stale().Get(ctx, "k"); err != nil {
+			t.Fatal(err)
+		}
+		calls.Go(func() {
+			for first, err := range kv.NewStore(&replaying{Replica: node.Sys()}).Stale().WatchKey(ctx, "k", 0) {
+				if string(first.Value) != "new" {
+					t.Errorf("the watch begins with %q, %v", first.Value, err)
+				}
+				break
+			}
+		})
+		shards := shard.NewManager(shard.Parts{Queues: queue.New(&replaying{Replica: node.Sys()}, node.Name())})
+		if set, err := shards.Find(ctx, "s"); err != nil || set.Count() != 2 {
+			t.Errorf("the set does not have the new count: %v", err)
+		}
+		calls.Wait()
 	})
 }

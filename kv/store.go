@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -49,7 +50,8 @@ func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(t
 // up to date, but can be old on a node that is cut off. It never goes back while the node runs. Writes are the same.
 //
 // Its reads block only after a restart, until the node has applied its own log or their context ends.
-// On a node that has no state, they fail at once.
+// On a node that has no state, they fail at once. A watch that begins before the log is applied also
+// waits up to 3 s for the changes that the node has missed.
 func (s *Store) Stale() *Store {
 	return &Store{replica: s.replica, stale: true, turns: s.turns}
 }
@@ -83,6 +85,8 @@ func checkText(op, name, text string) error {
 // not have that one yet, a stale store asks the cluster, too.
 func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revision) error {
 	if s.stale {
+		s.catchUp(ctx)
+
 		behind := false
 		err := replica.Read(ctx, s.replica, func(m *state.Machine) { behind = uint64(revision) > m.Revision() })
 		if err != nil || behind {
@@ -90,6 +94,28 @@ func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revi
 		}
 	}
 	return s.barrier(ctx, op, name)
+}
+
+// catchUpTimeout is enough for a node that has restarted to find a leader.
+const catchUpTimeout = 3 * time.Second
+
+// catchUp lets a node that still applies its log get the changes that it has missed, so that a watch does
+// not report them as new. Without a majority it gives up, and leaves the caller half of its time.
+func (s *Store) catchUp(ctx context.Context) {
+	if _, ok := errors.AsType[*replica.ReplayError](s.replica.View(func(*state.Machine) {})); !ok {
+		return
+	}
+	if replica.Await(ctx, s.replica, true) != nil {
+		return
+	}
+
+	limit := catchUpTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = s.replica.Barrier(ctx) // otherwise the node's own copy serves
 }
 
 // Get returns the key's entry, or ErrNotFound. It returns every write that was acknowledged before the

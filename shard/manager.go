@@ -119,10 +119,10 @@ func (m *Manager) Find(ctx context.Context, name string) (*Set, error) {
 		return nil, notDone(op, name, err)
 	}
 
-	count, err := m.countOf(ctx, name)
+	count, err := m.countOf(name)
 	if err != nil { // this node's copy may be old
 		if err = m.replica.Barrier(ctx); err == nil {
-			count, err = m.countOf(ctx, name)
+			count, err = m.countOf(name)
 		}
 	}
 
@@ -133,9 +133,9 @@ func (m *Manager) Find(ctx context.Context, name string) (*Set, error) {
 }
 
 // countOf returns the count that the workers of a set use, according to this node's copy.
-func (m *Manager) countOf(ctx context.Context, name string) (int, error) {
+func (m *Manager) countOf(name string) (int, error) {
 	var first *state.Slot
-	err := replica.Read(ctx, m.replica, func(machine *state.Machine) {
+	err := m.replica.View(func(machine *state.Machine) {
 		first = head(machine, statepb.QueueName_GROUP, state.ShardPrefix+name)
 	})
 	if err != nil {
