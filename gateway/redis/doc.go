@@ -5,7 +5,7 @@
 //
 // A client in Python:
 //
-//	r, number = redis.Redis(db=1), secrets.randbits(62)
+//	r, number = redis.Redis(db=1, socket_timeout=None), secrets.randbits(62)
 //	r.set("CERBAS-REQUEST-%010d" % number, json.dumps({"func": "sum", "args": {"a": 3, "b": 4}, "reply": "list"}))
 //	r.rpush("CERBAS-QUEUE", number)
 //	r.blpop("CERBAS-RESPONSE-1-%010d" % number)   # {"status":"ok","data":7}
