@@ -75,24 +75,20 @@ func (n *Node) newFileSearch(d locate.Decision) *locate.FileSearch {
 	}
 
 	return &locate.FileSearch{
-		Source:  n.source,
-		Paths:   paths,
-		Last:    d.Last,
-		Current: n.list.Get,
-		MayList: n.mayBeListed,
-		Halt:    n.raft.Halt,
-		Log:     n.log,
+		Source:     n.source,
+		Paths:      paths,
+		Last:       d.Last,
+		Current:    n.list.Get,
+		MayList:    n.identity().MayBeListed,
+		MayListNow: n.mayBeListedNow,
+		Halt:       n.raft.Halt,
+		Log:        n.log,
 	}
 }
 
-// mayBeListed reports whether a list may have this node. The machine may have got its address since
-// the start.
-func (n *Node) mayBeListed(list *peers.Peers) bool {
+// mayBeListedNow reports whether a list may have this node, with the machine's present addresses.
+func (n *Node) mayBeListedNow(list *peers.Peers) bool {
 	id := n.identity()
-	if id.MayBeListed(list) {
-		return true
-	}
-
 	id.Addresses = n.host.PresentAddresses(n.cfg.Network)
 	return id.MayBeListed(list)
 }

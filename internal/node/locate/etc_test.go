@@ -98,3 +98,50 @@ func TestUnusedFileInEtc(t *testing.T) {
 		}
 	}
 }
+
+// searchAlone returns the search of a standalone node that has started before its machine had an address.
+func searchAlone(t *testing.T) *FileSearch {
+	last := filepath.Join(t.TempDir(), fileName)
+	return &FileSearch{
+		Source:     peerlist.Source{Standalone: true},
+		Paths:      []string{last},
+		Last:       last,
+		MayList:    Identity{Hostname: "other"}.MayBeListed,
+		MayListNow: newMachine().MayBeListed,
+	}
+}
+
+func wantOnlyNotice(t *testing.T, s *FileSearch) {
+	t.Helper()
+	if found, halt := s.search(); halt != nil || len(found) != 1 || found[0].Effect != Ignored {
+		t.Errorf("found %v, halt %v", found, halt)
+	}
+}
+
+func TestLateAddressHaltsOnlyBesideKey(t *testing.T) {
+	s := searchAlone(t)
+	if err := parseList("1:6000").Dump(s.Last); err != nil {
+		t.Fatal(err)
+	}
+	wantOnlyNotice(t, s)
+
+	if err := os.WriteFile(keyBeside(s.Last), []byte("another program's"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	wantOnlyNotice(t, s)
+
+	if err := os.WriteFile(keyBeside(s.Last), []byte("kith1-key"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, halt := s.search(); halt == nil {
+		t.Error("the node continues beside a cluster key")
+	}
+}
+
+func TestBrokenLinkInEtcGivesNotice(t *testing.T) {
+	s := searchAlone(t)
+	if err := os.Symlink("missing", s.Last); err != nil {
+		t.Skip(err)
+	}
+	wantOnlyNotice(t, s)
+}

@@ -64,7 +64,7 @@ func (f Facts) RefreshFiles() Facts {
 		} else if path == f.Found && former[path].Refused {
 			f.Files[path] = former[path]
 		} else if path == f.Last && isLink(path) {
-			f.Files[path] = File{Err: fmt.Errorf("%s is a link to a file that is missing or out of reach", path)}
+			f.Files[path] = File{Err: fmt.Errorf("%s %s", path, brokenLink)}
 		}
 	}
 	return f
@@ -143,6 +143,8 @@ func readGivenKey(text string, pipes bool) *Key {
 	}
 	return key
 }
+
+const brokenLink = "is a link to a file that is missing or out of reach"
 
 func isLink(path string) bool {
 	_, err := os.Readlink(path)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -52,11 +53,12 @@ type FileSearch struct {
 	Last string
 	// Current returns the node's current list.
 	Current func() *peers.Peers
-	// MayList reports whether a list may have this node. If a standalone node is listed with others,
-	// Halt is called with the cause and the remedy.
-	MayList func(*peers.Peers) bool
-	Halt    func(error)
-	Log     *slog.Logger
+	// MayList reports whether a list may have this node as it has started. MayListNow uses the present
+	// addresses of the machine.
+	MayList, MayListNow func(*peers.Peers) bool
+	// Halt is called with the cause and the remedy if a standalone node is listed with others.
+	Halt func(error)
+	Log  *slog.Logger
 
 	found atomic.Pointer[[]UnusedFile]
 }
@@ -117,8 +119,8 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 		case list == nil && err == nil: // it has just been removed
 		case path == s.Last && err != nil:
 			found = append(found, s.aloneBeside("is not usable: "+err.Error())...)
-		case path == s.Last && !s.MayList(list):
-			found = append(found, s.aloneBeside("does not list it")...)
+		case path == s.Last && !s.isListed(path, list):
+			found = append(found, s.aloneBeside("lists no name or address that it has started with")...)
 		case path == s.Last && !s.Source.Standalone && Compare(list, s.Current()) != Mine: // a neighbour's
 		case !s.Source.Standalone:
 			if err == nil && s.isOtherVersion(list) {
@@ -126,7 +128,7 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 			}
 		case err != nil:
 			found = append(found, UnusedFile{fmt.Sprintf("this node is standalone, and %s has appeared but is not usable: %v", path, err), Missed})
-		case len(list.Peers) > 1 && s.MayList(list):
+		case len(list.Peers) > 1 && s.isListed(path, list):
 			return nil, fmt.Errorf("it has started standalone for lack of a peers file, and now %s lists it with others: "+
 				"restart it to join them; the keys that it has in memory are lost", path)
 		default:
@@ -134,10 +136,20 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 		}
 	}
 
-	if s.Last != "" && !slices.Contains(s.Paths, s.Last) && exists(s.Last) {
+	switch _, err := os.Stat(s.Last); {
+	case err != nil && isLink(s.Last):
+		found = append(found, s.aloneBeside(brokenLink)...)
+	case err == nil && !slices.Contains(s.Paths, s.Last):
 		found = append(found, s.aloneBeside("has another label or key")...)
 	}
 	return found, nil
+}
+
+// isListed reports whether the list from path may have this node. An address that has come since the
+// start counts only with a cluster key beside the file: without one, a restart would fail.
+func (s *FileSearch) isListed(path string, list *peers.Peers) bool {
+	key := keyBeside(path)
+	return s.MayList(list) || s.Source.Standalone && isRegular(key) && secret.IsKeyFile(key) && s.MayListNow(list)
 }
 
 // aloneBeside reports why a standalone node does not use /etc/peers.json.
