@@ -64,3 +64,22 @@ func TestHostUpgradeWithListServer(t *testing.T) {
 		m.upgrade(release, "shop")
 	}
 }
+
+// A service has files of its own. Those in /etc belong to a neighbor, whose operator makes a typo.
+func TestHostBesideNeighborInEtc(t *testing.T) {
+	m := newHost(t)
+	m.installInEtc(m.list("", m.ports[3:6]))
+	m.install("shop", "", kith.NewKey(), m.ports)
+	m.start("shop", 0)
+
+	m.installInEtc(m.list("", m.ports[3:6]) + ",")
+	m.start("shop", 1)
+}
+
+// A program without files runs alone beside another program's /etc/peers.json.
+func TestHostAloneBesideForeignFile(t *testing.T) {
+	m := newHost(t)
+	m.must(os.WriteFile("/etc/peers.json", []byte(`["10.9.0.1:8300"]`), 0o644))
+
+	m.startWith("tool", serviceSettings{Unnamed: true}, 0)
+}

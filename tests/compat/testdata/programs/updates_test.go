@@ -48,3 +48,11 @@ func TestCounterWithBusyLeader(t *testing.T) {
 func TestBurstOfUpdates(t *testing.T) {
 	run(t, func(p *program) { p.burst(150, 5*time.Second, p.like("alpha", "bravo", "charlie")) })
 }
+
+// Only one node updates the key, so nobody needs the gaps that its callers leave.
+func TestCounterOnOneNode(t *testing.T) {
+	run(t, func(p *program) {
+		defer p.pool(24, 5*time.Second, p.like("bravo"))()
+		time.Sleep(2 * time.Second)
+	})
+}
