@@ -334,3 +334,29 @@ func TestReshard(t *testing.T) {
 		visitAll(4, 2)
 	})
 }
+
+// A worker leaves with many journals that it has only replayed.
+func TestManyReplayedJournalsInRollOut(t *testing.T) {
+	const count = 32
+	run(t, func(p *program) {
+		set := p.Node("charlie").Shards("app", count)
+		sell := func(ctx context.Context, index int) error {
+			_, err := shard.Do[receipt](ctx, set.At(index), "sale", 1)
+			return err
+		}
+		serveJournals(p, "bravo", count, always(sellAt(10)))
+		time.Sleep(10 * time.Second)
+		p.burst(count, time.Minute, sell)
+
+		p.Kill("bravo")
+		p.restart("bravo")
+		serveJournals(p, "bravo", count, always(sellAt(10)))
+		time.Sleep(15 * time.Second)
+
+		p.leave("bravo")
+		p.restart("bravo")
+		serveJournals(p, "bravo", count, always(sellAt(10)))
+		time.Sleep(10 * time.Second)
+		p.burst(count, time.Minute, sell)
+	})
+}
