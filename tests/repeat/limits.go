@@ -8,17 +8,37 @@ import (
 // recordedSeeds is the size of the batch for which the limits are recorded.
 const recordedSeeds = 200
 
-// falseAlarm is how often an unchanged product may exceed one limit. There are 50 counts, so it passes
-// all of them in 99 of 100 runs.
-const falseAlarm = 0.01 / 50
+// falseAlarm is how often an unchanged product may exceed one limit.
+const falseAlarm = 0.001
 
 // limits says how many of recordedSeeds may have each miss of tests/faults, by suite. Limits may fall,
 // and never rise. Each follows from the count in docs/performance.md, "Counted harm": another batch
 // exceeds it with the probability falseAlarm (beta-binomial distribution with Jeffreys' prior).
-var limits = map[string]map[string]int{}
+var limits = map[string]map[string]int{
+	"faults": {
+		"extra election, ordinary":             23,
+		"extra election, slow or tuned":        19,
+		"three extra elections, ordinary":      11,
+		"three extra elections, slow or tuned": 11,
+		"late takeover, slow or tuned":         21,
+		"lost session, slow or tuned":          18,
+	},
+	"shards": {
+		"extra election, ordinary":                23,
+		"extra election, slow or tuned":           21,
+		"three extra elections, ordinary":         19,
+		"three extra elections, slow or tuned":    11,
+		"late takeover, slow or tuned":            19,
+		"lost session, slow or tuned":             11,
+		"lost session of a client, ordinary":      21,
+		"lost session of a client, slow or tuned": 21,
+		"extra move of a shard, ordinary":         21,
+		"extra move of a shard, slow or tuned":    19,
+	},
+}
 
 // unseenLimit is the limit of a miss that no measured seed has had.
-const unseenLimit = 9
+const unseenLimit = 7
 
 // limitOf returns how many seeds of a batch may have a miss.
 func limitOf(suite, miss string, seeds int) int {
