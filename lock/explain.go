@@ -26,7 +26,7 @@ type Contender struct {
 	Position int    // among holders and waiters; 0 is the first holder
 	Session  uint64 // the ID of the session that it belongs to
 	Self     bool   // it belongs to the session of the node or client that reads
-	// TTL is that of its session, which may have stretched: how long a takeover waits after it has
+	// TTL is the session TTL, which may have stretched: how long a takeover waits after it has
 	// become silent. A new Raft leader counts it from the start.
 	TTL time.Duration
 }

@@ -24,7 +24,7 @@ type endpoint struct {
 	generation uint64
 }
 
-// endpoints are those of a connection, by address.
+// endpoints holds the endpoints of one connection, by address.
 type endpoints map[string]endpoint
 
 // next returns the endpoints for the addresses in use and the instances that serve.

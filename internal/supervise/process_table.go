@@ -8,7 +8,7 @@ const ownSession = 0
 // processInfo describes a process that has not ended.
 type processInfo struct {
 	id, parent, group int
-	started           string // tells processes with the same ID apart; never empty
+	started           string // distinguishes processes with the same ID; never empty
 	mark              string // the value of markVariable
 	holder            bool   // it is the holder of another kith command
 }

@@ -50,7 +50,7 @@ type Decision struct {
 	Copy Choice
 	// Searched are the places where a file could appear that the node would use after a restart.
 	Searched []string
-	// Last is that of [Facts].
+	// Last duplicates [Facts.Last].
 	Last string
 
 	// List is the list from Source or, after Fault, its content in the node's last run.

@@ -49,7 +49,7 @@ func TestBurstOfUpdates(t *testing.T) {
 	run(t, func(p *program) { p.burst(150, 5*time.Second, p.like("alpha", "bravo", "charlie")) })
 }
 
-// Only one node updates the key, so nobody needs the gaps that its callers leave.
+// Only one node updates the key, so the pauses of its callers help no other node.
 func TestCounterOnOneNode(t *testing.T) {
 	run(t, func(p *program) {
 		defer p.pool(24, 5*time.Second, p.like("bravo"))()
