@@ -35,7 +35,7 @@ func schedule(ctx context.Context, node *kith.Node, task func()) error {
 	}
 	scheduler.Start()
 
-	// Lead joins the group again after a partition.
+	// Lead joins the group again after a partition. Let Node.Leave end it, not a signal.
 	return node.Group("scheduler").Lead(ctx, 1, func(ctx context.Context) error {
 		e.member.Store(group.MemberOf(ctx))
 		<-ctx.Done()
