@@ -61,7 +61,7 @@ func (d *diagnosis) latePeers(all []LatePeer) {
 	for _, p := range all {
 		d.add(programBusy, p.Name,
 			"%s: the program keeps all processors busy, or gets too little CPU time: kith runs %v late, "+
-				"and a takeover after a silent failure can take up to its LongestSessionTTL, a minute by default",
+				"and a takeover after a silent failure waits for a TTL of up to its LongestSessionTTL, a minute by default",
 			p.Name, p.Delay.Round(10*time.Millisecond)).
 			remedy("; bound the goroutines that compute to about GOMAXPROCS")
 	}
