@@ -23,7 +23,7 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-race test-demo test-previous test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-brief test-simulations test-race test-demo test-previous test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
 	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -85,6 +85,14 @@ test: ## run the short tests; needs only Go; PACKAGES=./kv selects
 # modules, PACKAGES= the root module, and MODULES= the others.
 test-all: tools hosts-tools ## run all tests of all modules
 	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
+
+# The part of "make test-all" that fits into CI. "make test-simulations test-race" has the rest.
+.PHONY: test-brief test-simulations
+test-brief: tools hosts-tools ## run the tests of CI: test-all without the costly ones
+	$(RUN) -brief -modules "$(MODULES)" -except internal/mutation,tests/install,examples/demo,tests/compat all $(PACKAGES)
+
+test-simulations: tools ## run all directed tests of clusters in virtual time
+	$(RUN) all ./tests/cluster ./tests/faults ./shard ./cron
 
 # The long tests of the root module with the race detector, except the simulations.
 .PHONY: test-race
@@ -266,12 +274,12 @@ faults: tools faults-twice faults-once faults-race ## run CI's seeds of the rand
 faults-twice:
 	$(REPEAT) -twice memory:1 faults:11-12 shards:11-12 requests:3 stops:5 late:5 containment:9 operator:9-12
 faults-once:
-	$(REPEAT) faults:9-10 faults:13-$(LAST_SEED) shards:9-10 shards:13-30 requests:4-8 stops:6-20 \
-		late:6-30 containment:10-$(LAST_SEED) operator:13-$(LAST_SEED)
+	$(REPEAT) faults:9-10 faults:13-$(LAST_SEED) shards:9-10 shards:13-18 requests:4-6 stops:6-20 \
+		late:6-15 containment:10-$(LAST_SEED) operator:13-30
 faults-race:
 	@mkdir -p bin
-	$(GO) run -exec "env CGO_ENABLED=1" ./tests/run -hang $(HANG) in . $(KEEP) -timeout 55m ./tests/faults -race \
-		-run 'TestRandomFaults(WithShards)?$$' -faults.from 3 -faults.seeds 2
+	$(GO) run -exec "env CGO_ENABLED=1" ./tests/run -hang $(HANG) in . $(KEEP) -timeout 55m ./tests/faults -race -trimpath=false \
+		-run 'TestRandomFaults(WithShards)?$$' -faults.from 3 -faults.seeds 1
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
 .PHONY: models
@@ -309,7 +317,7 @@ soak: tools seeds ## run many seeds, and mixed clusters of all other releases, f
 lint: gofmt vet staticcheck tidy rules ## run gofmt, vet, staticcheck, go mod tidy and the house rules
 
 # Runs the command $(1) with the packages of each module, also after it has failed for one.
-analyze = export CGO_ENABLED= GOFLAGS="$$($(GO) env GOFLAGS) $(RACE)"; $(1) -tags=$(LIBZMQ) $(PACKAGES); status=$$?; \
+analyze = export CGO_ENABLED= GOFLAGS="$$($(GO) env GOFLAGS) $(if $(RACE),$(RACE) -trimpath=false)"; $(1) -tags=$(LIBZMQ) $(PACKAGES); status=$$?; \
 	for m in $(MODULES) internal/tools; do (cd $$m && $(1) ./...) || status=1; done; exit $$status
 
 gofmt:

@@ -34,6 +34,7 @@ type runner struct {
 	modules []string      // the directories of those beside the root module
 	except  []string      // the directories of packages and modules that "all" leaves out
 	race    bool          // "all" has the race detector throughout, and leaves out the simulations
+	brief   bool          // "all" leaves out costly tests, and uses the race detector less
 	hang    time.Duration // the limit of [watch]
 }
 
@@ -53,6 +54,9 @@ func (r runner) run(j job) (left []test, err error) {
 	cmd := exec.Command("go", append(args, j.args...)...)
 	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
 	cmd.Env = slices.Concat(os.Environ(), []string{long.Variable + "=1"}, j.env)
+	if r.brief {
+		cmd.Env = append(cmd.Env, long.BriefVariable+"=1")
+	}
 	if os.Getenv("GORACE") == "" {
 		cmd.Env = append(cmd.Env, "GORACE=atexit_sleep_ms=0") // by default a second for each process
 	}

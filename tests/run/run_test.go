@@ -99,13 +99,27 @@ func TestLongTestsRunLater(t *testing.T) {
 
 	var out strings.Builder
 	r := runner{report: newReport(&out), hang: time.Minute}
-	err := r.shortThenLong(job{}.with(sample), job{}.with(sample))
+	err := r.shortThenLong([]job{job{}.with(sample)}, job{})
 	r.report.summarize()
 
 	if _, missing := os.Stat(marker); err != nil || missing != nil {
 		t.Errorf("%v, %v\n%s", err, missing, &out)
 	}
 	expectTexts(t, out.String(), "no-such-program is missing: apt-get install nothing\n      tests/run/testdata/sample TestNeeds\n")
+}
+
+func TestOnlyBriefRunSkipsCostlyTests(t *testing.T) {
+	long.Test(t)
+	t.Setenv(long.BriefVariable, "")
+
+	for _, brief := range []bool{false, true} {
+		r := runner{report: newReport(t.Output()), brief: brief, hang: time.Minute}
+		_, err := r.run(job{}.with("-run=TestCostly", sample))
+
+		if ran := r.report.passed == 1; err != nil || ran == brief {
+			t.Errorf("brief %v: ran %v, %v", brief, ran, err)
+		}
+	}
 }
 
 func TestMissingProgramFailsInCI(t *testing.T) {

@@ -28,7 +28,7 @@ var slowest = []string{
 }
 
 // simulations are the packages whose long tests never have the race detector, because they would take
-// a quarter of an hour. Their short tests have it, and so do a few seeds of "make faults".
+// a quarter of an hour. A few seeds of "make faults" have it, and their short tests unless the run is brief.
 var simulations = []string{"tests/cluster", "tests/faults", "shard", "cron"}
 
 // withLibzmq are the packages whose tests need cgo. They share the build of the race detector.
@@ -42,8 +42,7 @@ func (r runner) quick(patterns []string) error {
 		return err
 	}
 
-	j := job{cached: true, args: []string{"-short", fmt.Sprint("-timeout=", r.hang), parallel()}}
-	left, err := r.run(j.with(packages...))
+	left, err := r.run(r.quickJob().with(packages...))
 
 	var lines []string
 	for _, t := range left {
@@ -59,6 +58,10 @@ func (r runner) quick(patterns []string) error {
 	r.report.printFailed()
 	fmt.Fprintf(r.report.out, "%d passed, %d failed, %d skipped\n", r.report.passed, len(r.report.failed), len(lines))
 	return errors.Join(err, writeLeftOut(lines))
+}
+
+func (r runner) quickJob() job {
+	return job{cached: true, args: []string{"-short", fmt.Sprint("-timeout=", r.hang), parallel()}}
 }
 
 func writeLeftOut(lines []string) error {
@@ -78,9 +81,10 @@ func (r runner) all(patterns []string) error {
 		return err
 	}
 
-	// "make test" builds without cgo. An empty value lets go look for a C compiler.
+	// "make test" builds without cgo. An empty value lets go look for a C compiler. With -trimpath, each
+	// module would compile kith again, under the version that it requires.
 	plain := job{env: []string{"CGO_ENABLED=0"}, args: []string{packageLimit, parallel()}}
-	race := job{env: []string{"CGO_ENABLED="}, args: plain.args}.with("-race")
+	race := job{env: []string{"CGO_ENABLED="}, args: plain.args}.with("-race", "-trimpath=false")
 	probe := exec.Command("go", "list", "-race", "runtime/race")
 	if probe.Env = append(os.Environ(), race.env...); probe.Run() != nil {
 		r.report.skip("the race detector needs cgo: apt-get install gcc libc6-dev", "all tests ran without it")
@@ -112,9 +116,7 @@ func (r runner) all(patterns []string) error {
 		}
 	}
 
-	if len(split) > 0 {
-		err = r.shortThenLong(race.with(split...), plain.with(split...))
-	}
+	err = r.shortThenLong(r.shortJobs(race, split), plain)
 	for _, j := range jobs {
 		_, failure := r.run(j)
 		err = errors.Join(err, failure)
@@ -122,20 +124,44 @@ func (r runner) all(patterns []string) error {
 	return err
 }
 
-// shortThenLong runs first without the long tests, and second with only those.
-func (r runner) shortThenLong(first, second job) error {
-	first.env = append(slices.Clip(first.env), long.Variable+"=")
-	left, firstErr := r.run(first)
-	if len(left) == 0 {
-		return firstErr
+// shortThenLong runs the jobs in short without the long tests, and then rest with only those.
+func (r runner) shortThenLong(short []job, rest job) (err error) {
+	var names, packages []string
+	for _, j := range short {
+		j.env = append(slices.Clip(j.env), long.Variable+"=")
+		left, failure := r.run(j)
+		err = errors.Join(err, failure)
+
+		for _, t := range left {
+			names = append(names, t.name)
+			if !slices.Contains(packages, t.pkg) {
+				packages = append(packages, t.pkg)
+			}
+		}
+	}
+	if len(names) == 0 {
+		return err
 	}
 
-	var names []string
-	for _, t := range left {
-		names = append(names, t.name)
+	packages = slices.Concat(partition(packages, slowest))
+	_, failure := r.run(rest.with(packages...).with("-run=^(" + strings.Join(names, "|") + ")$"))
+	return errors.Join(err, failure)
+}
+
+// shortJobs returns the jobs with which "all" runs the short tests of the packages.
+func (r runner) shortJobs(race job, packages []string) (jobs []job) {
+	if r.brief {
+		var simulated []string
+		if simulated, packages = partition(packages, simulations); len(simulated) > 0 {
+			jobs = append(jobs, r.quickJob().with(simulated...)) // cached after "make test"
+		}
+		race = race.with("-short")
 	}
-	_, err := r.run(second.with("-run=^(" + strings.Join(names, "|") + ")$"))
-	return errors.Join(firstErr, err)
+
+	if len(packages) > 0 {
+		jobs = append(jobs, race.with(packages...))
+	}
+	return jobs
 }
 
 // list returns the import paths of the packages that match the patterns, the slowest first.

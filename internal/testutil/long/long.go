@@ -24,3 +24,17 @@ func Test(t testing.TB) {
 		t.Skip(Reason)
 	}
 }
+
+// BriefVariable names the environment variable that switches costly tests off, with the value 1.
+const BriefVariable = "BRIEF_TESTS"
+
+// Costly is like [Test], and also skips t in CI, which has a budget; the release check runs it. Call
+// it instead of Test in a test that computes for more than about three seconds.
+func Costly(t testing.TB) {
+	t.Helper()
+	Test(t)
+
+	if os.Getenv(BriefVariable) == "1" {
+		t.Skip(`costly: left to "make release-check"`)
+	}
+}

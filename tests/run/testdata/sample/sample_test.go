@@ -28,6 +28,8 @@ func TestLongSubtest(t *testing.T) {
 	t.Run("long", func(t *testing.T) { long.Test(t) })
 }
 
+func TestCostly(t *testing.T) { long.Costly(t) }
+
 func TestNeeds(t *testing.T) { need.Program(t, "no-such-program", "nothing") }
 
 func TestParallel(t *testing.T) { t.Parallel() }
