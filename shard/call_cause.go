@@ -10,6 +10,8 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // whyUnserved returns what the workers report about a shard for which a call has waited in vain, or
@@ -24,17 +26,17 @@ func (s *Set) whyUnserved(index int) (cause string) {
 
 	var blocked string
 	for _, slot := range workers {
-		if !needsAttention(slot) {
+		if !record.NeedsAttention(slot) {
 			continue
 		}
-		if l := ledgerOf(slot); l.isQuarantined(index) {
-			return "the shard is in quarantine: " + l.find(index).Quarantine.Cause
+		if l := ledgerOf(slot); l.IsQuarantined(index) {
+			return "the shard is in quarantine: " + l.Find(index).Quarantine.Cause
 		}
 
-		w := decodeWorker(slot)
-		if text, ok := strings.CutPrefix(w.Error, failurePrefix(index)); ok {
+		w := record.DecodeWorker(slot)
+		if text, ok := strings.CutPrefix(w.Error, rules.FailurePrefix(index)); ok {
 			cause = fmt.Sprintf("its function has failed on %s: %s", w.Node, text)
-		} else if w.Failed.has(index) && cause == "" {
+		} else if w.Failed.Has(index) && cause == "" {
 			cause = fmt.Sprintf("its function has failed on %s, where the last error is that of %s", w.Node, w.Error)
 		}
 		if holder == nil {
@@ -45,9 +47,9 @@ func (s *Set) whyUnserved(index int) (cause string) {
 }
 
 // ledgerOf returns the ledger of the plan in a worker's slot, an empty one if there is none.
-func ledgerOf(slot *state.Slot) ledger {
+func ledgerOf(slot *state.Slot) record.Ledger {
 	var p struct {
-		Ledger ledger `json:"ledger"`
+		Ledger record.Ledger `json:"ledger"`
 	}
 	_, line, _ := bytes.Cut(slot.Data, []byte("\n"))
 	_ = json.Unmarshal(line, &p)

@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // yieldPatience is how long a worker with the count of the set's journals waits for workers with
@@ -55,7 +56,7 @@ func (w *worker) agreeOnCount(slot *queue.Slot) error {
 // displaces reports whether these workers, which use another count, will yield to a worker of s.
 func (s *Set) displaces(workers []*state.Slot) bool {
 	stays := func(slot *state.Slot) bool {
-		w := decodeWorker(slot)
+		w := record.DecodeWorker(slot)
 		return w.Count == 0 || w.Serves && !w.Leaving
 	}
 	return s.journalCount() == s.count && !slices.ContainsFunc(workers, stays)
@@ -63,7 +64,7 @@ func (s *Set) displaces(workers []*state.Slot) bool {
 
 // checkCount stops this worker if no shard runs, and another waits with the count of the journals.
 func (m *localMember) checkCount() {
-	if m.isLeaving() || slices.ContainsFunc(m.members, func(w member) bool { return w.Serves }) {
+	if m.isLeaving() || slices.ContainsFunc(m.members, func(w record.Member) bool { return w.Serves }) {
 		return
 	}
 

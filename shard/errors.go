@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // Errors of this package. Calls also return those that package kith defines for all calls to the
@@ -26,7 +27,7 @@ var (
 	ErrDrainTimeout = errors.New("shard: draining took too long")
 	// ErrLoadTimeout is the cause with which the context of a shard ends if loading takes too long,
 	// and another worker can take the shard. See [LoadTimeout].
-	ErrLoadTimeout = errors.New("shard: loading took too long")
+	ErrLoadTimeout = rules.ErrLoadTimeout
 )
 
 // CountError contains the two counts of an [ErrCount].

@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 const (
@@ -122,7 +123,7 @@ func (m *Manager) promisedBytes(machine *state.Machine, group state.Queue) (size
 			continue
 		}
 
-		first := decodeWorker(q.Slots[0])
+		first := record.DecodeWorker(q.Slots[0])
 		if set := m.Set(strings.TrimPrefix(q.Name, state.ShardPrefix), first.Count); set.invalid == nil {
 			size += max(setBytes(set.name, set.count, len(q.Slots), first.Node)-q.Size()-set.usedBytes(machine), 0)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 const (
@@ -108,7 +109,7 @@ func (n *nodeLoads) need(a address) {
 }
 
 // slowAfter returns when a load is reported.
-func (s *Set) slowAfter() time.Duration { return cmp.Or(s.loadTimeout, slowLoad) }
+func (s *Set) slowAfter() time.Duration { return cmp.Or(s.loadTimeout, rules.SlowLoad) }
 
 // finishesLoads reports whether the functions of the set are known to call Handle or Draining.
 func (m *localMember) finishesLoads() bool {

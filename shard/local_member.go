@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -15,6 +14,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 const (
@@ -39,9 +40,9 @@ type localMember struct {
 
 	// The group as it was last read.
 	groupRevision uint64
-	members       []member
+	members       []record.Member
 	planRevision  uint64         // of the slot that was last searched for a plan
-	plan          *plan          // the last one seen; it stays when its planner has gone
+	plan          *record.Plan   // the last one seen; it stays when its planner has gone
 	shares        map[uint64]int // its ownerIDs
 
 	// What follows from the group and the keys.
@@ -81,17 +82,6 @@ type localMember struct {
 	next      time.Time // when to wake without a signal; zero for never
 }
 
-// member is a worker in the group.
-type member struct {
-	workerRecord
-	id, session uint64
-	revision    uint64    // of its slot
-	seen        time.Time // first
-}
-
-// run returns what identifies the worker across its sessions.
-func (w member) run() uint64 { return cmp.Or(w.Run, w.id) }
-
 func newLocalMember(w *worker, session replica.Session, slot *queue.Slot) *localMember {
 	return &localMember{
 		worker:  w,
@@ -123,7 +113,7 @@ func (m *localMember) run() {
 	m.readDrained()
 
 	m.readGroup()
-	m.probation.pending = !m.history.worked && (m.plan != nil || m.hasProvenPeer())
+	m.probation.pending = !m.history.HasWorked() && (m.plan != nil || m.hasProvenPeer())
 	m.checkProbation()
 
 	for m.hasSession() {
@@ -203,7 +193,7 @@ func (m *localMember) end() {
 		m.removePart(p)
 	}
 
-	if m.plan.workerIDs()[m.id] || m.isLeaving() {
+	if m.plan.WorkerIDs()[m.id] || m.isLeaving() {
 		m.past.interrupted.Store(!m.hasSession() || m.worker.ctx.Err() == nil)
 	}
 
@@ -255,7 +245,7 @@ func (m *localMember) checkLeaving() {
 	}
 
 	if m.isLeaving() && !m.hurry {
-		stays := func(other member) bool { return !m.drained[other.Node] }
+		stays := func(other record.Member) bool { return !m.drained[other.Node] }
 		if !m.anyOther(stays) || m.due(m.leaving.Add(successorPatience)) {
 			m.hurry = true
 			m.markParts()
@@ -263,25 +253,25 @@ func (m *localMember) checkLeaving() {
 	}
 }
 
-func (m *localMember) wantsShards(w member) bool { return w.Count == m.set.count && !w.Leaving }
+func (m *localMember) wantsShards(w record.Member) bool { return w.Count == m.set.count && !w.Leaving }
 
 // isDrained reports whether a drain keeps shards from this worker.
 func (m *localMember) isDrained() bool { return m.refusesShards }
 
 // standingOf returns how the planner treats a worker. A drain waits while the other workers fail:
 // the worker keeps its shards, lends them for trials, and takes them back.
-func (m *localMember) standingOf(w member) standing {
+func (m *localMember) standingOf(w record.Member) record.Standing {
 	switch {
 	case m.drained[w.Node] && !(m.drainWaits && w.Serves && w.Compares && !w.Failing):
-		return drained
+		return record.Drained
 	case m.unreachable[w.Node]:
-		return unreachable
+		return record.Unreachable
 	case w.Failing:
-		return failing
+		return record.Failing
 	case w.Untried:
-		return untried
+		return record.Untried
 	}
-	return good
+	return record.Good
 }
 
 // readDrained brings the drained nodes up to date.
@@ -292,15 +282,15 @@ func (m *localMember) readDrained() {
 
 // updateStandings follows a change of what standingOf depends on.
 func (m *localMember) updateStandings() {
-	others := make(map[standing]bool)
+	others := make(map[record.Standing]bool)
 	for _, w := range m.members {
 		if m.wantsShards(w) && !m.drained[w.Node] {
 			others[m.standingOf(w)] = true
 		}
 	}
-	m.drainWaits = len(others) > 0 && !others[good] && m.members[0].Compares
+	m.drainWaits = len(others) > 0 && !others[record.Good] && m.members[0].Compares
 
-	refuses := slices.ContainsFunc(m.members, func(w member) bool { return w.id == m.id && m.standingOf(w) == drained })
+	refuses := slices.ContainsFunc(m.members, func(w record.Member) bool { return w.ID == m.id && m.standingOf(w) == record.Drained })
 	if refuses != m.refusesShards {
 		m.refusesShards = refuses
 		m.markParts()
@@ -335,10 +325,10 @@ func (m *localMember) readGroup() {
 
 		m.groupRevision, slots = q.Revision, slices.Clone(q.Slots)
 		for _, w := range m.members {
-			if _, open := machine.Session(w.session); !open && !w.Leaving {
+			if _, open := machine.Session(w.Session); !open && !w.Leaving {
 				lost = append(lost, w.Node)
-			} else if _, stays := q.Find(w.id); !stays {
-				m.left[w.id] = true
+			} else if _, stays := q.Find(w.ID); !stays {
+				m.left[w.ID] = true
 			}
 		}
 	})
@@ -347,60 +337,60 @@ func (m *localMember) readGroup() {
 	}
 
 	for _, node := range lost {
-		m.flaps.add(node, time.Now())
+		m.flaps.Add(node, time.Now())
 	}
 	m.setMembers(slots)
 
 	if first := slots[0]; first.Revision != m.planRevision {
 		m.planRevision = first.Revision
-		if p := decodePlan(first, m.set.count); p != nil && (m.plan == nil || p.Revision != m.plan.Revision) {
+		if p := record.DecodePlan(first, m.set.count); p != nil && (m.plan == nil || p.Revision != m.plan.Revision) {
 			m.adopt(p)
 		}
 	}
 }
 
 func (m *localMember) setMembers(slots []*state.Slot) {
-	before := make(map[uint64]member, len(m.members))
+	before := make(map[uint64]record.Member, len(m.members))
 	for _, w := range m.members {
-		before[w.id] = w
+		before[w.ID] = w
 	}
 
 	m.members = nil
-	var records []workerRecord
+	var records []record.Worker
 	for _, slot := range slots {
 		w, known := before[slot.Token]
 		if !known {
-			w = member{id: slot.Token, session: slot.Session, seen: time.Now()}
+			w = record.Member{ID: slot.Token, Session: slot.Session, Seen: time.Now()}
 		}
-		if w.revision != slot.Revision {
-			w.workerRecord, w.revision = decodeWorker(slot), slot.Revision
+		if w.Revision != slot.Revision {
+			w.Worker, w.Revision = record.DecodeWorker(slot), slot.Revision
 		}
 		m.members = append(m.members, w)
 		if w.Count == m.set.count {
-			records = append(records, w.workerRecord)
+			records = append(records, w.Worker)
 			if w.Loads || w.Handles {
 				m.past.loaded.Store(true)
 			}
 		}
 	}
 
-	m.noteUnreachable(unreachableNodes(records))
-	m.probeTargets = probeTargets(m.set.manager.queues.Name(), records)
+	m.noteUnreachable(rules.UnreachableNodes(records))
+	m.probeTargets = rules.ProbeTargets(m.set.manager.queues.Name(), records)
 	m.updateStandings()
 	m.checkCount()
 }
 
 // adopt makes p the plan that this worker follows.
-func (m *localMember) adopt(p *plan) {
+func (m *localMember) adopt(p *record.Plan) {
 	m.plan, m.planned, m.changed, m.impatient = p, time.Now(), time.Now(), false
-	m.remembered, m.shares = p, p.ownerIDs()
+	m.remembered, m.shares = p, p.Shares()
 	m.chooseTrial()
 
-	planned := p.workerIDs()
+	planned := p.WorkerIDs()
 	maps.DeleteFunc(m.left, func(id uint64, _ bool) bool { return !planned[id] })
 
 	for index := range m.set.count {
-		if owner, successor := p.of(index); owner == m.id || successor == m.id || m.parts[index] != nil {
+		if owner, successor := p.Of(index); owner == m.id || successor == m.id || m.parts[index] != nil {
 			m.mailbox.mark(index)
 		}
 	}
@@ -408,7 +398,7 @@ func (m *localMember) adopt(p *plan) {
 	if p.Revision >= m.id && p.Moves > 0 { // otherwise it is older than this worker, or changes no owner
 		m.set.manager.timeline.Add(timeline.Event{
 			Kind:  timeline.Shards,
-			Text:  fmt.Sprintf("shards %s: new owners for %d of %d, on %s", m.set.name, p.Moves, m.set.count, phrase.Count(len(p.workerIDs()), "worker")),
+			Text:  fmt.Sprintf("shards %s: new owners for %d of %d, on %s", m.set.name, p.Moves, m.set.count, phrase.Count(len(p.WorkerIDs()), "worker")),
 			Cause: p.Cause,
 			ID:    fmt.Sprint("plan ", p.Revision),
 		})

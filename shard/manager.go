@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/internal/usage"
+	"github.com/kith-go/kith/shard/internal/record"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -143,7 +144,7 @@ func (m *Manager) countOf(name string) (int, error) {
 	}
 
 	if first != nil {
-		if count := decodeWorker(first).Count; count > 0 {
+		if count := record.DecodeWorker(first).Count; count > 0 {
 			return count, nil
 		}
 	}

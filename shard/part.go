@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 const (
@@ -26,6 +27,9 @@ const (
 	// complaintPause is the least time between two log messages about queues that cannot be entered.
 	complaintPause = 10 * time.Second
 )
+
+// none stands for no position in a queue, and for no shard.
+const none = -1
 
 // part is what a localMember knows about one shard.
 type part struct {
@@ -52,11 +56,11 @@ type part struct {
 
 // ownership is the state of a part while this worker has the shard, and zero otherwise.
 type ownership struct {
-	shard      *Shard    // nil unless the slot holds and the function was started
-	started    time.Time // by this node's clock
-	since      instant   // the same in agreed time
-	announced  bool      // the slot's data is written, or being written
-	annotating *command  // the last write of that data, nil before the first
+	shard      *Shard         // nil unless the slot holds and the function was started
+	started    time.Time      // by this node's clock
+	since      record.Instant // the same in agreed time
+	announced  bool           // the slot's data is written, or being written
+	annotating *command       // the last write of that data, nil before the first
 	draining   bool
 	asked      bool // it drains because it moves, not because its context has ended
 
@@ -112,7 +116,7 @@ func (m *localMember) step(index int) {
 
 // isPlanned reports whether this worker belongs into the queue of a shard.
 func (m *localMember) isPlanned(index int) bool {
-	owner, successor := m.plan.of(index)
+	owner, successor := m.plan.Of(index)
 	return !m.isLeaving() && (owner == m.id || successor == m.id)
 }
 
@@ -159,8 +163,8 @@ func (m *localMember) collect(p *part) bool {
 	if time.Since(p.started) >= maxFailurePause {
 		p.failures = 0
 	}
-	if p.failed && m.plan.Ledger.isQuarantined(p.index) { // a trial is one attempt
-		p.failures, m.planner.record = max(p.failures, trialFailures), workerRecord{}
+	if p.failed && m.plan.Ledger.IsQuarantined(p.index) { // a trial is one attempt
+		p.failures, m.planner.record = max(p.failures, trialFailures), record.Worker{}
 	}
 	if p.failed {
 		p.pause()
@@ -182,7 +186,7 @@ func (p *part) pause() {
 // viewLock reads the queue of a shard, together with the plan of the same revision.
 func (m *localMember) viewLock(p *part) (v lockView, ok bool) {
 	for {
-		owner, successor := m.plan.of(p.index)
+		owner, successor := m.plan.Of(p.index)
 		current := false
 		err := m.replica.View(func(machine *state.Machine) {
 			group, _ := machine.Queue(statepb.QueueName_GROUP, m.set.group)
@@ -190,7 +194,7 @@ func (m *localMember) viewLock(p *part) (v lockView, ok bool) {
 
 			q, _ := machine.Queue(statepb.QueueName_LOCK, p.lock)
 			find := func(id uint64) int {
-				return slices.IndexFunc(q.Slots, func(s *state.Slot) bool { return id != 0 && workerOf(s) == id })
+				return slices.IndexFunc(q.Slots, func(s *state.Slot) bool { return id != 0 && record.WorkerOf(s) == id })
 			}
 			v = lockView{self: none, owner: find(owner), successor: find(successor), length: len(q.Slots), time: machine.Time()}
 			v.holderStarted = v.length > 0 && len(q.Slots[0].Data) > 0
@@ -211,7 +215,7 @@ func (m *localMember) viewLock(p *part) (v lockView, ok bool) {
 
 // stepAbsent is the step of a worker that is not in the queue.
 func (m *localMember) stepAbsent(p *part, lock lockView) {
-	owner, _ := m.plan.of(p.index)
+	owner, _ := m.plan.Of(p.index)
 	givenUp := lock.length == 0 && p.changed.Load()
 
 	switch {
@@ -230,13 +234,13 @@ func (m *localMember) stepAbsent(p *part, lock lockView) {
 // isTrial reports whether a shard that has failed here is the one of the trial that this worker asks
 // for. The worker's pause has then taken the place of the shard's.
 func (m *localMember) isTrial(p *part) bool {
-	entry := m.plan.worker(m.id)
-	return !p.refused && entry.Trial > 0 && entry.Trial == m.progress.verdict.report.Trial && entry.Tries == p.index
+	entry := m.plan.Worker(m.id)
+	return !p.refused && entry.Trial > 0 && entry.Trial == m.progress.verdict.Report.Trial && entry.Tries == p.index
 }
 
 // stepQueued is the step of a worker that has a slot and has not started the function.
 func (m *localMember) stepQueued(p *part, lock lockView) {
-	owner, successor := m.plan.of(p.index)
+	owner, successor := m.plan.Of(p.index)
 
 	holds := lock.self == 0 || owner == m.id && mutation.Bug(mutation.ShardTrustPlan)
 	inTheWay := lock.owner > lock.self && (lock.self > 0 || lock.owner == 1)
@@ -259,9 +263,9 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 // declines reports whether this worker stays out of a shard's queue, whatever the plan says. first
 // is whether it would get the shard at once.
 func (m *localMember) declines(p *part, first bool) bool {
-	owner, _ := m.plan.of(p.index)
+	owner, _ := m.plan.Of(p.index)
 	switch {
-	case m.isDrained() || m.refusesOnProbation(p.index, first) || owner != m.id && m.plan.Apart.has(p.index):
+	case m.isDrained() || m.refusesOnProbation(p.index, first) || owner != m.id && m.plan.Apart.Has(p.index):
 		return true
 	case first || owner == m.id:
 		return m.isFull()
@@ -293,19 +297,19 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 
 	if !p.draining && !p.announced && !p.loaded.IsZero() {
 		p.announced = true
-		m.annotate(p, ownerRecord{Since: p.since})
+		m.annotate(p, record.Owner{Since: p.since})
 	}
 }
 
 // annotate writes the data of a shard's slot in the background, after the write before. See
 // checkMove for the effect of a failure.
-func (m *localMember) annotate(p *part, record ownerRecord) {
+func (m *localMember) annotate(p *part, r record.Owner) {
 	slot, before := p.slot, p.annotating
 	p.annotating = m.background(func() {}, func() (*queue.Slot, error) {
 		if before != nil {
 			<-before.done
 		}
-		return nil, slot.Update(m.ctx, encode(record))
+		return nil, slot.Update(m.ctx, record.Encode(r))
 	})
 }
 
@@ -361,10 +365,10 @@ func (m *localMember) own(p *part, lock lockView) {
 	m.endMove(p) // the shard may have come back
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
-	p.started, p.since, p.hasTurn = time.Now(), instant(max(lock.time, m.agreedTime())), true
+	p.started, p.since, p.hasTurn = time.Now(), record.Instant(max(lock.time, m.agreedTime())), true
 	m.loads.turns++
 	m.progress.active++
-	p.shard.onTrial.Store(m.history.failsAtOnce())
+	p.shard.onTrial.Store(m.history.FailsAtOnce())
 	m.progress.loading = append(m.progress.loading, attempt{p, p.shard, p.started})
 	if m.owned++; m.isFull() || m.probation.active && m.owned == 1 {
 		m.markParts()
@@ -406,7 +410,7 @@ func (m *localMember) drain(p *part, lock lockView) {
 	m.server.draining.Add(1)
 
 	s := p.shard
-	data := encode(ownerRecord{Since: p.since, Draining: max(lock.time, m.set.manager.agreedTime(), 1)})
+	data := record.Encode(record.Owner{Since: p.since, Draining: max(lock.time, m.set.manager.agreedTime(), 1)})
 	s.refuseCalls()
 
 	timeout := m.set.drainTimeout

@@ -10,6 +10,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/shard/internal/plan"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // fixedReplica shows a state that never changes. It implements only View.
@@ -60,7 +63,7 @@ func stateWithWorker(t *testing.T, group string, limits *statepb.Limits) (*state
 }
 
 // lonePlanner returns the only worker of a set of two shards. Its last plan has this ledger.
-func lonePlanner(t *testing.T, l ledger, valueBytes uint64) *localMember {
+func lonePlanner(t *testing.T, l record.Ledger, valueBytes uint64) *localMember {
 	t.Helper()
 	machine, id := stateWithWorker(t, "workers", &statepb.Limits{ValueBytes: valueBytes})
 	r := fixedReplica{machine: machine}
@@ -68,34 +71,34 @@ func lonePlanner(t *testing.T, l ledger, valueBytes uint64) *localMember {
 	set := &Set{manager: manager, name: "jobs", group: "workers", count: 2, weight: 1}
 
 	m := &localMember{worker: &worker{set: set, past: &past{}, replica: r}, id: id}
-	m.members = []member{{workerRecord: m.firstRecord(), id: id}}
+	m.members = []record.Member{{Worker: m.firstRecord(), ID: id}}
 	c, err := set.read()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	m.plan = makePlan(set.name, c, placement{workers: m.candidates(m.members), verdict: shardVerdict{ledger: l}}, nil)
+	m.plan = plan.MakePlan(set.name, c, plan.Placement{Workers: m.candidates(m.members), Verdict: rules.ShardVerdict{Ledger: l}}, nil)
 	m.planner.plan = m.plan
 	return m
 }
 
 func TestOversizedPlanDropsClosedDeathsFirst(t *testing.T) {
-	troubles := []trouble{{Index: 1, Quarantine: quarantine{Cause: "its owners keep dying", Kills: 1, Due: 15_000}}}
-	withDeaths := func(open, closed int) ledger {
-		deaths := make([]death, open+closed)
+	troubles := []record.Trouble{{Index: 1, Quarantine: record.Quarantine{Cause: "its owners keep dying", Kills: 1, Due: 15_000}}}
+	withDeaths := func(open, closed int) record.Ledger {
+		deaths := make([]record.Death, open+closed)
 		for i := range deaths {
-			deaths[i] = death{Run: uint64(100 + i), Node: "bravo"}
+			deaths[i] = record.Death{Run: uint64(100 + i), Node: "bravo"}
 			if i < open {
-				deaths[i].Shards = bitmap{}.with(0)
+				deaths[i].Shards = record.Bitmap{}.With(0)
 			}
 		}
-		return ledger{Deaths: deaths, Troubles: troubles}
+		return record.Ledger{Deaths: deaths, Troubles: troubles}
 	}
 
-	for name, c := range map[string]struct{ before, want ledger }{
+	for name, c := range map[string]struct{ before, want record.Ledger }{
 		"all fit":                {withDeaths(1, 2), withDeaths(1, 2)},
-		"too many closed deaths": {withDeaths(1, maxDeaths), withDeaths(1, 0)},
-		"too many open deaths":   {withDeaths(maxDeaths, 1), ledger{}},
+		"too many closed deaths": {withDeaths(1, rules.MaxDeaths), withDeaths(1, 0)},
+		"too many open deaths":   {withDeaths(rules.MaxDeaths, 1), record.Ledger{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if p, _ := lonePlanner(t, c.before, 1<<10).nextPlan(); !reflect.DeepEqual(p.Ledger, c.want) {
@@ -106,19 +109,19 @@ func TestOversizedPlanDropsClosedDeathsFirst(t *testing.T) {
 }
 
 func TestClosedDeathsAreReviewedOnlyToExpire(t *testing.T) {
-	open, closed := death{Shards: bitmap{}.with(0)}, death{}
+	open, closed := record.Death{Shards: record.Bitmap{}.With(0)}, record.Death{}
 	for name, c := range map[string]struct {
-		deaths []death
+		deaths []record.Death
 		after  time.Duration
 	}{
-		"open":   {[]death{open}, deathReview},
-		"both":   {[]death{closed, open, closed}, deathReview},
-		"closed": {[]death{closed}, memory},
+		"open":   {[]record.Death{open}, deathReview},
+		"both":   {[]record.Death{closed, open, closed}, deathReview},
+		"closed": {[]record.Death{closed}, rules.Memory},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				var m localMember
-				m.planner.made, m.planner.verdict.ledger.Deaths = time.Now(), c.deaths
+				m.planner.made, m.planner.verdict.Ledger.Deaths = time.Now(), c.deaths
 				if m.ledgerIsDue() || time.Until(m.next) != c.after {
 					t.Errorf("the planner wakes after %v, want %v", time.Until(m.next), c.after)
 				}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // untriedAfter is how long the first load of a worker may take before the planner gives the rest of
@@ -23,7 +24,7 @@ type probation struct {
 
 // hasProvenPeer reports whether another worker has loaded shards that run well.
 func (m *localMember) hasProvenPeer() bool {
-	return m.anyOther(func(w member) bool { return w.Serves && !w.Failing && (w.Loads || w.Handles) })
+	return m.anyOther(func(w record.Member) bool { return w.Serves && !w.Failing && (w.Loads || w.Handles) })
 }
 
 func (m *localMember) endProbation() {
@@ -37,7 +38,7 @@ func (m *localMember) endProbation() {
 func (m *localMember) chooseTrial() {
 	b := &m.probation
 	planned := func(index int) bool {
-		owner, _ := m.plan.of(index)
+		owner, _ := m.plan.Of(index)
 		return owner == m.id
 	}
 	if b.active && (b.trial == none || !planned(b.trial)) {
@@ -53,7 +54,7 @@ func (m *localMember) nextTrial() {
 
 	for n := range m.set.count {
 		index := (from + n) % m.set.count
-		if owner, _ := m.plan.of(index); owner == m.id {
+		if owner, _ := m.plan.Of(index); owner == m.id {
 			b.trial = index
 			return
 		}
@@ -86,13 +87,13 @@ func (m *localMember) refusesOnProbation(index int, first bool) bool {
 		return false
 	}
 
-	owner, _ := m.plan.of(index)
-	known := m.plan.worker(m.id).Standing != good
+	owner, _ := m.plan.Of(index)
+	known := m.plan.Worker(m.id).Standing != record.Good
 	abandoned := first && m.impatient && !m.members[0].Compares // an older planner finds no other owner
 	switch {
-	case known || abandoned || m.plan.Apart.has(index):
+	case known || abandoned || m.plan.Apart.Has(index):
 		return owner != m.id
-	case m.owned > 0 || m.history.failing && m.members[0].Reports:
+	case m.owned > 0 || m.history.IsFailing() && m.members[0].Reports:
 		return true
 	}
 	return !first && m.probation.trial != none && m.probation.trial != index

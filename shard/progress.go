@@ -3,24 +3,19 @@ package shard
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/bits"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-const (
-	// reviewInterval is how often the rules are applied to facts that change without a signal.
-	reviewInterval = time.Second
-
-	// maxErrorBytes limits an error in a record.
-	maxErrorBytes = 600
-)
+// reviewInterval is how often the rules are applied to facts that change without a signal.
+const reviewInterval = time.Second
 
 // progress is the state of a localMember that follows its shards from their start until they run
 // well or fail. It collects the facts for judge.
@@ -32,8 +27,8 @@ type progress struct {
 	handles        bool          // a function has called Handle
 	slowest        time.Duration // that a shard has taken to load
 
-	results  []result // that judge has not seen
-	verdict  workerVerdict
+	results  []rules.Result // that judge has not seen
+	verdict  rules.WorkerVerdict
 	reviewed time.Time // zero if the facts have changed since
 }
 
@@ -69,16 +64,16 @@ func (m *localMember) followFailure(p *part) {
 	}
 
 	g := &m.progress
-	r := result{index: p.index, began: p.since, loading: time.Since(p.started), err: describeFailure(p.index, err)}
+	r := rules.Result{Index: p.index, Began: p.since, Loading: time.Since(p.started), Err: rules.DescribeFailure(p.index, err)}
 	switch {
 	case !p.loaded.IsZero():
-		r.loading, r.served = p.loaded.Sub(p.started), max(time.Since(p.loaded), 1)
+		r.Loading, r.Served = p.loaded.Sub(p.started), max(time.Since(p.loaded), 1)
 	case p.shard.hasHandler(): // it has loaded and failed since the last look
-		r.served = 1
+		r.Served = 1
 	default:
 		m.failLoad(p)
 		if g.late[p.index] != nil && !m.finishesLoads() {
-			r.loading, r.served = 0, r.loading
+			r.Loading, r.Served = 0, r.Loading
 		}
 	}
 
@@ -88,27 +83,13 @@ func (m *localMember) followFailure(p *part) {
 	m.log.Error("the function of a shard has failed", "shard", p.index, "error", err)
 
 	if handedOver := p.asked && !p.loaded.IsZero(); !handedOver { // an error of its last write does not stop others
-		r.hung = errors.Is(err, ErrLoadTimeout)
-		r.alone = g.active == 0 || r.hung && g.proven == 0
+		r.Hung = errors.Is(err, ErrLoadTimeout)
+		r.Alone = g.active == 0 || r.Hung && g.proven == 0
 		g.results = append(g.results, r)
 	}
-	if r.hung && r.alone {
+	if r.Hung && r.Alone {
 		m.probation.pending = true
 	}
-}
-
-func failurePrefix(index int) string { return fmt.Sprintf("shard %d: ", index) }
-
-// describeFailure returns an error as one line for a record. A long one loses its middle, because
-// the remedy comes last.
-func describeFailure(index int, err error) string {
-	text := strings.TrimPrefix(err.Error(), "shard: ")
-	text, _, _ = strings.Cut(text, "\ngoroutine ") // the log has the stack
-	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
-	if len(text) > maxErrorBytes {
-		text = text[:maxErrorBytes/2] + " … " + text[len(text)-maxErrorBytes/2:]
-	}
-	return failurePrefix(index) + strings.ToValidUTF8(text, "")
 }
 
 // endProgress stops following a shard.
@@ -125,8 +106,8 @@ func (m *localMember) endProgress(p *part) {
 }
 
 // anyOther reports whether another worker that wants shards matches.
-func (m *localMember) anyOther(match func(member) bool) bool {
-	return slices.ContainsFunc(m.members, func(w member) bool { return w.id != m.id && m.wantsShards(w) && match(w) })
+func (m *localMember) anyOther(match func(record.Member) bool) bool {
+	return slices.ContainsFunc(m.members, func(w record.Member) bool { return w.ID != m.id && m.wantsShards(w) && match(w) })
 }
 
 // checkProgress acts on the shards whose time to load or to prove themselves is over, and applies
@@ -135,7 +116,7 @@ func (m *localMember) checkProgress() {
 	g := &m.progress
 	for ; len(g.proving) > 0; g.proving = g.proving[1:] {
 		if a := g.proving[0]; a.isCurrent() {
-			if !m.due(a.since.Add(m.history.proof())) {
+			if !m.due(a.since.Add(m.history.Proof())) {
 				break
 			}
 			m.prove(a.part)
@@ -152,7 +133,7 @@ func (m *localMember) checkProgress() {
 	}
 
 	for m.needsReview() {
-		m.review(nil)
+		m.review()
 	}
 }
 
@@ -168,7 +149,7 @@ func (m *localMember) prove(p *part) {
 	g.proven++
 	g.handles = g.handles || p.shard.hasHandler()
 	g.slowest = max(g.slowest, p.loaded.Sub(p.started))
-	g.results = append(g.results, result{index: p.index, loading: p.loaded.Sub(p.started)})
+	g.results = append(g.results, rules.Result{Index: p.index, Loading: p.loaded.Sub(p.started)})
 }
 
 // markLate reports a slow load. The data in the shard's slot also ends its move.
@@ -178,7 +159,7 @@ func (m *localMember) markLate(p *part) {
 	g.invalidate()
 
 	if !m.finishesLoads() { // it may give no other sign that it runs well
-		g.results = append(g.results, result{index: p.index, loading: maxDrainTimeout})
+		g.results = append(g.results, rules.Result{Index: p.index, Loading: maxDrainTimeout})
 	}
 	if m.set.maxLoads == 0 {
 		m.endTurn(p)
@@ -188,63 +169,60 @@ func (m *localMember) markLate(p *part) {
 		m.log.Warn("a shard is still loading: its function has not called Handle or Draining", "shard", p.index, "after", m.set.slowAfter())
 	}
 	if !p.draining {
-		m.annotate(p, ownerRecord{Since: p.since, Loading: true})
+		m.annotate(p, record.Owner{Since: p.since, Loading: true})
 	}
 }
 
 func (m *localMember) needsReview() bool {
 	g := &m.progress
-	polls := g.verdict.report.Slow != nil || m.history.awaitsComparison()
+	polls := g.verdict.Report.Slow != nil || m.history.AwaitsComparison()
 	return g.reviewed.IsZero() || len(g.results) > 0 ||
-		!g.verdict.changes.IsZero() && m.due(g.verdict.changes) ||
+		!g.verdict.Changes.IsZero() && m.due(g.verdict.Changes) ||
 		polls && m.due(g.reviewed.Add(reviewInterval))
 }
 
-// review applies the rules, acts on the verdict on this worker, and returns that on the shards. set
-// may be nil.
-func (m *localMember) review(set *setFacts) shardVerdict {
-	g, f := &m.progress, m.facts(set)
-	v := judge(&m.history, f)
-	g.results, g.verdict, g.reviewed = nil, v.worker, f.now
+// review applies the rules to this worker, and acts on the verdict.
+func (m *localMember) review() {
+	g, f := &m.progress, m.facts()
+	v := m.history.Judge(f)
+	g.results, g.verdict, g.reviewed = nil, v, f.Now
 
-	for _, index := range v.worker.cancel {
-		g.late[index].shard.cancel(notLoaded(f.slow[index]))
+	for _, index := range v.Cancel {
+		g.late[index].shard.cancel(rules.NotLoaded(f.Slow[index]))
 		m.followFailure(g.late[index])
 	}
 
-	if v.worker.unready && !m.isDrained() {
-		m.unready.Store(new(v.worker.report.Error))
+	if v.Unready && !m.isDrained() {
+		m.unready.Store(new(v.Report.Error))
 	} else {
 		m.unready.Store(nil)
 	}
-	return v.shards
 }
 
-func (m *localMember) facts(set *setFacts) facts {
+func (m *localMember) facts() rules.Facts {
 	g := &m.progress
-	f := facts{
-		now:           time.Now(),
-		client:        m.set.client,
-		loadTimeout:   m.set.loadTimeout,
-		results:       g.results,
-		runs:          g.proven > 0 || len(g.late) > 0 && !m.finishesLoads(),
-		runsElsewhere: m.history.awaitsComparison() && m.runsElsewhere(),
-		set:           set,
+	f := rules.Facts{
+		Now:           time.Now(),
+		Client:        m.set.client,
+		LoadTimeout:   m.set.loadTimeout,
+		Results:       g.results,
+		Runs:          g.proven > 0 || len(g.late) > 0 && !m.finishesLoads(),
+		RunsElsewhere: m.history.AwaitsComparison() && m.runsElsewhere(),
 	}
 
 	if m.plan != nil {
-		f.ledger = m.plan.Ledger
+		f.Ledger = m.plan.Ledger
 	}
 	if m.finishesLoads() {
-		f.slow = make(map[int]time.Duration)
+		f.Slow = make(map[int]time.Duration)
 		for index, p := range g.late {
-			f.slow[index] = f.now.Sub(p.started)
+			f.Slow[index] = f.Now.Sub(p.started)
 		}
 	}
 
 	for _, w := range m.members {
-		if w.id != m.id && m.wantsShards(w) {
-			f.others = append(f.others, peer{workerRecord: w.workerRecord, good: m.standingOf(w) == good, planned: m.shares[w.id]})
+		if w.ID != m.id && m.wantsShards(w) {
+			f.Others = append(f.Others, rules.Peer{Worker: w.Worker, Good: m.standingOf(w) == record.Good, Planned: m.shares[w.ID]})
 		}
 	}
 	return f
@@ -252,25 +230,22 @@ func (m *localMember) facts(set *setFacts) facts {
 
 // runsElsewhere reports whether a shard that has failed here has lasted longer on a good worker.
 func (m *localMember) runsElsewhere() bool {
+	compared, proof := m.history.Comparison()
 	holders := make(map[int]*state.Slot)
 	m.replica.View(func(machine *state.Machine) {
-		for index, struck := range m.history.strikes {
-			if holder := head(machine, statepb.QueueName_LOCK, m.set.lock(index)); holder != nil && struck.After(m.history.onset) {
+		for _, index := range compared {
+			if holder := head(machine, statepb.QueueName_LOCK, m.set.lock(index)); holder != nil {
 				holders[index] = holder
 			}
 		}
 	})
 
-	now, proof := instant(m.set.manager.agreedTime()), m.history.proof()
-	if last := m.history.last; last.served > 0 {
-		proof += last.loading
-	}
-
+	now := record.Instant(m.set.manager.agreedTime())
 	for index, holder := range holders {
-		owns := func(w member) bool {
-			return w.id == workerOf(holder) && m.standingOf(w) == good && !w.Failed.has(index)
+		owns := func(w record.Member) bool {
+			return w.ID == record.WorkerOf(holder) && m.standingOf(w) == record.Good && !w.Failed.Has(index)
 		}
-		if s := m.factsOf(holder); s.loaded && now.since(s.since) >= proof && m.anyOther(owns) {
+		if s := m.factsOf(holder); s.Loaded && now.Since(s.Since) >= proof && m.anyOther(owns) {
 			return true
 		}
 	}
@@ -278,15 +253,15 @@ func (m *localMember) runsElsewhere() bool {
 }
 
 // factsOf describes the shard that a slot holds.
-func (m *localMember) factsOf(holder *state.Slot) shardFacts {
-	r := decodeOwner(holder)
-	return shardFacts{since: r.Since, loaded: r.Since > 0 && r.Draining == 0 && !(r.Loading && m.finishesLoads())}
+func (m *localMember) factsOf(holder *state.Slot) rules.ShardFacts {
+	r := record.DecodeOwner(holder)
+	return rules.ShardFacts{Since: r.Since, Loaded: r.Since > 0 && r.Draining == 0 && !(r.Loading && m.finishesLoads())}
 }
 
 // loadSeconds rounds a time to load up to a power of two, so that it seldom changes. Workers of
 // release 0.5.0 derive their time limit from it. Times that do not affect that are 0.
 func loadSeconds(d time.Duration) uint32 {
-	if 2*d <= slowLoad {
+	if 2*d <= rules.SlowLoad {
 		return 0
 	}
 	return 1 << bits.Len32(uint32(min(d, maxDrainTimeout)/time.Second))

@@ -9,6 +9,9 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/shard/internal/plan"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 const (
@@ -23,17 +26,17 @@ const (
 // it is the first worker, the plan. Only the owner of a slot writes it, under the slot's token, so
 // a planner that has lost its session changes nothing.
 type planner struct {
-	settled bool         // the plan is up to date with the members
-	basis   []candidate  // what the last plan was made from
-	made    time.Time    // when
-	verdict shardVerdict // likewise
-	blocked string       // why it gives shards no owner
+	settled bool               // the plan is up to date with the members
+	basis   []plan.Candidate   // what the last plan was made from
+	made    time.Time          // when
+	verdict rules.ShardVerdict // likewise
+	blocked string             // why it gives shards no owner
 
 	zonesChecked time.Time // see watchZones
 
 	// What the slot has, or is getting. The record is zero if that is unknown.
-	record  workerRecord
-	plan    *plan
+	record  record.Worker
+	plan    *record.Plan
 	written time.Time
 
 	writing  *command // nil if there is none
@@ -64,14 +67,14 @@ func (m *localMember) publish() {
 		m.checkProgress() // likewise
 	}
 
-	record := m.record()
-	record.Apart = p != nil && p.Apart != nil
-	if p.revision() == w.plan.revision() && !m.isDue(record) {
+	r := m.record()
+	r.Apart = p != nil && p.Apart != nil
+	if p.ID() == w.plan.ID() && !m.isDue(r) {
 		return
 	}
 
-	data, isNew := encodeWorker(record, p), p.revision() != w.plan.revision()
-	w.record, w.plan, w.written, w.size = record, p, time.Now(), len(data)
+	data, isNew := record.EncodeWorker(r, p), p.ID() != w.plan.ID()
+	w.record, w.plan, w.written, w.size = r, p, time.Now(), len(data)
 	w.writing = m.background(m.mailbox.signal, func() (*queue.Slot, error) {
 		if isNew {
 			m.save(m.slot.Context(), p)
@@ -80,15 +83,15 @@ func (m *localMember) publish() {
 	})
 }
 
-func (m *localMember) isPlanner() bool { return len(m.members) > 0 && m.members[0].id == m.id }
+func (m *localMember) isPlanner() bool { return len(m.members) > 0 && m.members[0].ID == m.id }
 
 // record returns what this worker has to report.
-func (m *localMember) record() workerRecord {
+func (m *localMember) record() record.Worker {
 	r, g := m.firstRecord(), &m.progress
-	r.failureReport = g.verdict.report
+	r.FailureReport = g.verdict.Report
 	r.Serves, r.Handles, r.Load, r.Late = g.proven > 0, g.handles, loadSeconds(g.slowest), len(g.late) > 0
 	r.Loads, r.Untried = r.Serves && m.past.loaded.Load(), m.probation.untried
-	r.Unreached, r.Isolated = m.prober.report()
+	r.Unreached, r.Isolated = m.prober.Report()
 	if r.Blocked = m.planner.refusal; r.Blocked == "" {
 		r.Blocked = m.planner.blocked
 	}
@@ -98,28 +101,28 @@ func (m *localMember) record() workerRecord {
 	}
 
 	oldPlanner := len(m.members) > 0 && !m.members[0].Reports
-	aside := m.isDrained() || m.unreachable[r.Node] || r.Failing && r.Trial == 0 && m.history.pauses > 0
+	aside := m.isDrained() || m.unreachable[r.Node] || r.Failing && r.Trial == 0 && m.history.HasPaused()
 	r.Stays = oldPlanner && aside && !m.isLeaving()
 	r.Leaving = r.Stays || m.isLeaving()
 	return r
 }
 
 // isDue reports whether record differs from that in the slot, and may be written now.
-func (m *localMember) isDue(record workerRecord) bool {
+func (m *localMember) isDue(r record.Worker) bool {
 	stored := m.planner.record
-	if record.Leaving != stored.Leaving || record.Stays != stored.Stays {
+	if r.Leaving != stored.Leaving || r.Stays != stored.Stays {
 		return true
 	}
 	if m.isLeaving() { // the rest no longer matters
 		return false
 	}
 
-	if bytes.Equal(encode(record), encode(stored)) {
+	if bytes.Equal(record.Encode(r), record.Encode(stored)) {
 		return false
 	}
 
-	record.Error, record.Recent = stored.Error, stored.Recent
-	if bytes.Equal(encode(record), encode(stored)) {
+	r.Error, r.Recent = stored.Error, stored.Recent
+	if bytes.Equal(record.Encode(r), record.Encode(stored)) {
 		return m.due(m.planner.written.Add(errorPause))
 	}
 	return m.due(m.planner.written.Add(recordPause))
@@ -150,4 +153,25 @@ func (m *localMember) finishWrite(err error) {
 		next.pauseEnd = retryAt
 	}
 	*w = next
+}
+
+// firstRecord returns the record with which the worker joins.
+func (w *worker) firstRecord() record.Worker {
+	s := w.set
+	r := record.Worker{
+		Node:     s.manager.queues.Name(),
+		Count:    s.count,
+		Weight:   s.weight,
+		Reports:  true,
+		Max:      min(s.maxShards, MaxCount),
+		Min:      s.minWorkers,
+		Compares: true,
+		Run:      w.firstID,
+		Absent:   w.absent,
+		Resumes:  w.past.interrupted.Load(),
+	}
+	if s.client {
+		r.Client = s.queues.Name()
+	}
+	return r
 }

@@ -9,6 +9,9 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/shard/internal/plan"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // retryTTL is how long the key of a retry waits for a planner.
@@ -61,73 +64,64 @@ func (s *Set) Retry(ctx context.Context, indexes ...int) (retried []int, err err
 }
 
 // setFacts collects what the rules need to judge the shards. before may be nil.
-func (m *localMember) setFacts(c content, before *plan) *setFacts {
-	f := &setFacts{now: instant(c.time), revision: c.revision, shards: make([]shardFacts, len(c.locks)), retries: make(map[int]uint64)}
+func (m *localMember) setFacts(c record.Content, before *record.Plan) *rules.SetFacts {
+	f := &rules.SetFacts{Now: record.Instant(c.Time), Revision: c.Revision, Shards: make([]rules.ShardFacts, len(c.Locks)), Retries: make(map[int]uint64)}
 
 	present, reported := make(map[uint64]bool), false
 	for _, w := range m.members {
-		present[w.id] = true
+		present[w.ID] = true
 		if m.wantsShards(w) {
-			w.Run = w.run()
-			f.workers, reported = append(f.workers, w.workerRecord), reported || w.Recent != nil
+			w.Run = w.FirstID()
+			f.Workers, reported = append(f.Workers, w.Worker), reported || w.Recent != nil
 		}
 	}
 
 	if before != nil {
-		f.ledger, f.planned = before.Ledger, len(before.workerIDs())
+		f.Ledger, f.Planned = before.Ledger, len(before.WorkerIDs())
 		for _, w := range before.Workers {
 			if w.ID != 0 && !present[w.ID] && !m.left[w.ID] {
-				f.losses = append(f.losses, loss{w, shardsLostWith(w.ID, c, before)})
+				f.Losses = append(f.Losses, rules.Loss{PlanWorker: w, Shards: plan.ShardsLostWith(w.ID, c, before)})
 			}
 		}
 	}
 
-	if !reported && f.ledger.isEmpty() { // saves decoding all locks
+	if !reported && f.Ledger.IsEmpty() { // saves decoding all locks
 		return f
 	}
 
 	running := make(map[uint64]int)
-	for index, slots := range c.locks {
+	for index, slots := range c.Locks {
 		if len(slots) > 0 {
-			f.shards[index] = m.factsOf(slots[0])
-			running[workerOf(slots[0])] += oneIf(f.shards[index].loaded)
+			f.Shards[index] = m.factsOf(slots[0])
+			if f.Shards[index].Loaded {
+				running[record.WorkerOf(slots[0])]++
+			}
 		}
 	}
 	for _, w := range m.members {
-		if m.wantsShards(w) && m.standingOf(w) == good && (w.Max == 0 || running[w.id] < w.Max) {
-			f.vacant = append(f.vacant, w.run())
+		if m.wantsShards(w) && m.standingOf(w) == record.Good && (w.Max == 0 || running[w.ID] < w.Max) {
+			f.Vacant = append(f.Vacant, w.FirstID())
 		}
 	}
 
 	m.replica.View(func(machine *state.Machine) {
-		for _, t := range f.ledger.Troubles {
+		for _, t := range f.Ledger.Troubles {
 			item, _ := machine.Get(m.set.retryKey(t.Index))
-			f.retries[t.Index] = item.Revision
+			f.Retries[t.Index] = item.Revision
 		}
 	})
 	return f
 }
 
-// shardsLostWith returns the shards that a plan gives a worker, except those that never reached it.
-func shardsLostWith(id uint64, c content, p *plan) (shards []int) {
-	for index, slots := range c.locks {
-		stayed := len(slots) > 0 && len(slots[0].Data) > 0 && slots[0].Revision <= p.Revision
-		if owner, _ := p.of(index); owner == id && !stayed {
-			shards = append(shards, index)
-		}
-	}
-	return shards
-}
-
 // addLedger adds the suspects and the shards in quarantine.
-func (s *Status) addLedger(p *plan, now instant) {
-	for index := range p.Apart.all() {
-		s.Shards[index].Suspect = !p.Ledger.isQuarantined(index)
+func (s *Status) addLedger(p *record.Plan, now record.Instant) {
+	for index := range p.Apart.All() {
+		s.Shards[index].Suspect = !p.Ledger.IsQuarantined(index)
 	}
 
 	for _, t := range p.Ledger.Troubles {
-		if info := &s.Shards[t.Index]; t.isQuarantined() {
-			info.Quarantine, info.NextTrial = t.Quarantine.Cause, t.Quarantine.Due.since(now)
+		if info := &s.Shards[t.Index]; t.IsQuarantined() {
+			info.Quarantine, info.NextTrial = t.Quarantine.Cause, t.Quarantine.Due.Since(now)
 			info.Failed = max(info.Failed, len(t.Runs), 1)
 			info.Moving = info.Moving && info.Planned != ""
 		}

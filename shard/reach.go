@@ -12,6 +12,8 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // Workers check each other's message ports, so that an owner that cannot be called loses its shards.
@@ -21,91 +23,21 @@ import (
 const (
 	probeInterval, probeTimeout = 2 * time.Second, 2 * time.Second
 
-	// probesToReport is how many checks must fail in a row before a node is reported.
-	probesToReport = 2
-	// probesToKeep is how many failures show that a node is down for long, or flaps. With fewer, one
-	// success withdraws the report, so that no shards move after a short outage.
-	probesToKeep = 4
-	// probesToClear is how many checks must succeed in a row before the failures are forgotten.
-	probesToClear = 4
-
 	// reportsSettle is how long the reports must agree before shards move. The reports of two nodes
 	// that have lost each other arrive one after the other, and the first must not decide.
 	reportsSettle = probeInterval + probeTimeout
 
-	probedNeighbors = 2
-	maxWitnesses    = 3
+	maxWitnesses = 3
 )
 
 // prober is the state of a localMember that concerns the message ports of other workers.
 type prober struct {
-	nodes    map[string]probed
-	isolated int // rounds in a row in which it has reached no node
+	rules.Probes
 
 	probing *command        // nil if there is none
 	results map[string]bool // of probing: whether each node was reached
 	targets []string        // of probing; the other results are those of witnesses
 	next    time.Time
-}
-
-// probed is a node whose last checks have not all succeeded.
-type probed struct {
-	failures  int
-	successes int // since the last failure
-}
-
-// after returns the state after another check.
-func (p probed) after(reached bool) probed {
-	switch {
-	case !reached:
-		return probed{failures: p.failures + 1}
-	case p.failures < probesToReport, p.successes+1 == probesToClear:
-		return probed{}
-	}
-	return probed{p.failures, p.successes + 1}
-}
-
-func (p probed) isReported() bool {
-	return p.failures >= probesToKeep || p.failures >= probesToReport && p.successes == 0
-}
-
-// record takes the results of a round of checks. If it has reached no node, the fault is probably this
-// node's own. Then the round counts only against the nodes that other workers report too.
-func (p *prober) record(targets []string, reached map[string]bool, reportedByOthers func(node string) bool) {
-	// Once all other nodes are targets, those beyond the neighbors take the place of witnesses.
-	hasWitness := len(reached) > min(len(targets), probedNeighbors)
-	if hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true) {
-		p.isolated++
-	} else {
-		p.isolated = 0
-	}
-
-	nodes := make(map[string]probed)
-	for _, node := range targets {
-		state := p.nodes[node]
-		if p.isolated == 0 || reportedByOthers(node) {
-			state = state.after(reached[node])
-		}
-		if state != (probed{}) {
-			nodes[node] = state
-		}
-	}
-	p.nodes = nodes
-}
-
-// report returns the nodes that this worker cannot call, sorted, and whether it can call none.
-func (p *prober) report() (unreached []string, isolated bool) {
-	for node, state := range p.nodes {
-		if state.isReported() {
-			unreached = append(unreached, node)
-		}
-	}
-
-	if p.isolated >= probesToReport || p.isolated > 0 && unreached != nil {
-		return nil, true
-	}
-	slices.Sort(unreached)
-	return unreached, false
 }
 
 // probe begins the next round of checks when it is due.
@@ -115,8 +47,8 @@ func (m *localMember) probe() {
 		if !isClosed(p.probing.done) {
 			return
 		}
-		p.record(p.targets, p.results, func(node string) bool {
-			return m.anyOther(func(w member) bool { return slices.Contains(w.Unreached, node) })
+		p.Add(p.targets, p.results, func(node string) bool {
+			return m.anyOther(func(w record.Member) bool { return slices.Contains(w.Unreached, node) })
 		})
 		p.probing = nil
 	}
@@ -186,62 +118,4 @@ func (m *Manager) witnesses(targets []string) (nodes []string) {
 		}
 	})
 	return nodes
-}
-
-// probeTargets returns the nodes that a worker on self checks. A set that takes no calls has none.
-func probeTargets(self string, workers []workerRecord) (targets []string) {
-	if !slices.ContainsFunc(workers, func(w workerRecord) bool { return w.Handles }) {
-		return nil
-	}
-
-	probes, suspect := map[string]bool{self: true}, make(map[string]bool)
-	for _, w := range workers {
-		probes[w.Node] = probes[w.Node] || w.Reports && !w.Isolated
-		for _, node := range w.Unreached {
-			suspect[node] = true
-		}
-	}
-
-	ring := slices.Sorted(maps.Keys(probes))
-	at, neighbors := slices.Index(ring, self), 0
-	for _, node := range slices.Concat(ring[at+1:], ring[:at]) {
-		if suspect[node] || neighbors < probedNeighbors {
-			targets = append(targets, node)
-		}
-		if probes[node] && !suspect[node] {
-			neighbors++
-		}
-	}
-	return targets
-}
-
-// unreachableNodes returns the nodes that more than half of the other nodes cannot call. Nodes that
-// check nothing, or reach none, have no say.
-func unreachableNodes(workers []workerRecord) map[string]bool {
-	reporters, judges := make(map[string]map[string]bool), make(map[string]bool)
-	for _, w := range workers {
-		if !w.Reports || w.Isolated || w.Leaving {
-			continue
-		}
-
-		judges[w.Node] = true
-		for _, node := range w.Unreached {
-			if reporters[node] == nil {
-				reporters[node] = make(map[string]bool)
-			}
-			reporters[node][w.Node] = true
-		}
-	}
-
-	unreachable := make(map[string]bool)
-	for node, by := range reporters {
-		others := len(judges)
-		if judges[node] {
-			others--
-		}
-		if 2*len(by) > others {
-			unreachable[node] = true
-		}
-	}
-	return unreachable
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // Nodes of other releases read and write these formats.
@@ -29,21 +30,21 @@ const (
 )
 
 func TestFormats(t *testing.T) {
-	w := workerRecord{Node: "alpha", Client: "c1", Count: 2, Weight: 3, Leaving: true}
-	p := &plan{
+	w := record.Worker{Node: "alpha", Client: "c1", Count: 2, Weight: 3, Leaving: true}
+	p := &record.Plan{
 		Revision:   9,
 		Time:       1500,
-		Workers:    []planWorker{{ID: 4, Node: "alpha"}},
+		Workers:    []record.PlanWorker{{ID: 4, Node: "alpha"}},
 		Owners:     []int{0, 0},
-		Successors: []int{none, none},
+		Successors: []int{record.None, record.None},
 		Moves:      2,
 		Cause:      "alpha has joined",
 	}
 
 	for got, want := range map[string]string{
-		string(encodeWorker(w, p)):                                     goldenWorker,
-		string(encode(ownerRecord{Since: 1500, Draining: 2500})):       goldenOwner,
-		string(encodeCall(address{16384, 258}, "key", []byte("body"))): goldenCall,
+		string(record.EncodeWorker(w, p)):                                goldenWorker,
+		string(record.Encode(record.Owner{Since: 1500, Draining: 2500})): goldenOwner,
+		string(encodeCall(address{16384, 258}, "key", []byte("body"))):   goldenCall,
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -51,27 +52,27 @@ func TestFormats(t *testing.T) {
 	}
 
 	later := &state.Slot{Data: []byte(strings.ReplaceAll(goldenWorker, "{", `{"new":1,`))}
-	if !reflect.DeepEqual(decodeWorker(later), w) || !reflect.DeepEqual(decodePlan(later, 2), p) {
-		t.Errorf("decoded %+v and %+v", decodeWorker(later), decodePlan(later, 2))
+	if !reflect.DeepEqual(record.DecodeWorker(later), w) || !reflect.DeepEqual(record.DecodePlan(later, 2), p) {
+		t.Errorf("decoded %+v and %+v", record.DecodeWorker(later), record.DecodePlan(later, 2))
 	}
 }
 
 func TestFormatOfReports(t *testing.T) {
 	slot := &state.Slot{Data: []byte(goldenReport)}
-	w, p := decodeWorker(slot), decodePlan(slot, 2)
-	if owner, _ := p.of(0); w.Leaving || !w.Failed.has(1) || !w.Failed.has(8) || w.Failed.has(0) || w.Failed.has(99) || owner != 0 {
+	w, p := record.DecodeWorker(slot), record.DecodePlan(slot, 2)
+	if owner, _ := p.Of(0); w.Leaving || !w.Failed.Has(1) || !w.Failed.Has(8) || w.Failed.Has(0) || w.Failed.Has(99) || owner != 0 {
 		t.Errorf("decoded %+v and %+v", w, p)
 	}
 
 	w.Leaving = true
-	if got := string(encodeWorker(w, p)); got != goldenReport {
+	if got := string(record.EncodeWorker(w, p)); got != goldenReport {
 		t.Errorf("got %s", got)
 	}
 }
 
 func TestFormatOfLedger(t *testing.T) {
 	slot := &state.Slot{Data: []byte(goldenLedger)}
-	if got := string(encodeWorker(decodeWorker(slot), decodePlan(slot, 2))); got != goldenLedger {
+	if got := string(record.EncodeWorker(record.DecodeWorker(slot), record.DecodePlan(slot, 2))); got != goldenLedger {
 		t.Errorf("got %s", got)
 	}
 }
@@ -88,17 +89,23 @@ func FuzzDecode(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, data []byte) {
 		slot := &state.Slot{Data: data}
-		decodePlan(slot, 2).of(0)
-		decodePlan(slot, 2).of(1)
-		if p := decodePlan(slot, 2); p != nil {
+		record.DecodePlan(slot, 2).Of(0)
+		record.DecodePlan(slot, 2).Of(1)
+		if p := record.DecodePlan(slot, 2); p != nil {
 			(&Status{Shards: make([]Info, 2)}).addLedger(p, 0)
 		}
 
-		if w := decodeWorker(slot); w.Count != 0 && w.Weight < 1 {
+		if w := record.DecodeWorker(slot); w.Count != 0 && w.Weight < 1 {
 			t.Errorf("accepted %+v", w)
 		}
 		if to, key, body, err := decodeCall(data); err == nil && string(encodeCall(to, key, body)) != string(data) {
 			t.Errorf("decoded %v, %q, %q", to, key, body)
 		}
 	})
+}
+
+func TestRecordsHaveThePublicLimits(t *testing.T) {
+	if record.MaxCount != MaxCount || record.MaxWeight != MaxWeight {
+		t.Errorf("records permit %d shards and the weight %d", record.MaxCount, record.MaxWeight)
+	}
 }

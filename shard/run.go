@@ -21,6 +21,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 const (
@@ -98,9 +100,9 @@ type worker struct {
 	absent      time.Duration   // from then until the latest attempt to join
 
 	// These belong to the current localMember.
-	flaps      flaps
-	history    history
-	remembered *plan           // the last one seen, in any session
+	flaps      rules.Flaps
+	history    rules.History
+	remembered *record.Plan    // the last one seen, in any session
 	left       map[uint64]bool // its workers that have left in order, by ID
 	yielded    error           // see checkCount
 
@@ -119,7 +121,7 @@ func newWorker(ctx context.Context, s *Set, fn func(context.Context, *Shard) err
 		log:      s.manager.log.With("shards", s.name),
 		returned: make(chan struct{}),
 		mailbox:  newMailbox(),
-		flaps:    make(flaps),
+		flaps:    make(rules.Flaps),
 		left:     make(map[uint64]bool),
 		running:  make(map[int]bool),
 	}
@@ -166,7 +168,7 @@ func (w *worker) serve() error {
 		if err == nil {
 			m.run()
 			w.firstID = cmp.Or(w.firstID, m.id)
-			if m.plan.workerIDs()[m.id] {
+			if m.plan.WorkerIDs()[m.id] {
 				w.lastPlanned = time.Now()
 			}
 			backoff.Reset()
@@ -207,7 +209,7 @@ func (w *worker) join() (*localMember, error) {
 	slot, err := s.queues.Enter(w.ctx, "join", queue.Request{
 		Kind:    statepb.QueueName_GROUP,
 		Queue:   s.group,
-		Data:    encodeWorker(w.firstRecord(), nil),
+		Data:    record.EncodeWorker(w.firstRecord(), nil),
 		Private: true,
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/shard/internal/record"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -150,8 +151,8 @@ func (s *Set) checkWorkers(first *state.Slot) error {
 	if first == nil {
 		return ErrNoWorkers
 	}
-	if record := decodeWorker(first); record.Count != s.count {
-		return &CountError{Count: s.count, Actual: record.Count, Node: record.Node}
+	if r := record.DecodeWorker(first); r.Count != s.count {
+		return &CountError{Count: s.count, Actual: r.Count, Node: r.Node}
 	}
 	return nil
 }

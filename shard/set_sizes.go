@@ -6,6 +6,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // setSizes caches setBytes for the sets of the cluster, so that the start of a set decodes only the
@@ -33,7 +34,7 @@ func (s *setSizes) total(m *state.Machine) (bytes int64) {
 	for q := range m.Queues(statepb.QueueName_GROUP, state.ShardPrefix, "") {
 		size := s.byGroup[q.Name]
 		if size.revision != q.Revision {
-			first, name := decodeWorker(q.Slots[0]), strings.TrimPrefix(q.Name, state.ShardPrefix)
+			first, name := record.DecodeWorker(q.Slots[0]), strings.TrimPrefix(q.Name, state.ShardPrefix)
 			size = setSize{q.Revision, setBytes(name, first.Count, len(q.Slots), first.Node)}
 			s.byGroup[q.Name] = size
 		}

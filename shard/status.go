@@ -12,6 +12,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // Status describes a set at one moment. The caller owns it.
@@ -88,11 +90,11 @@ func (s *Set) Status() (Status, error) {
 	}
 
 	c, err := s.read()
-	if err == nil && len(c.workers) == 0 {
+	if err == nil && len(c.Workers) == 0 {
 		err = ErrNoWorkers
 	}
 	if err == nil {
-		err = s.checkWorkers(c.workers[0])
+		err = s.checkWorkers(c.Workers[0])
 	}
 
 	if err != nil {
@@ -101,55 +103,45 @@ func (s *Set) Status() (Status, error) {
 	return s.describe(c), nil
 }
 
-// content is the slots of a set at one revision.
-type content struct {
-	revision, time uint64
-	workers        []*state.Slot
-	locks          [][]*state.Slot // by index
-	drained        map[string]bool // by node
-	usage          state.Usage
-	valueBytes     uint64 // the limit
-}
-
 // read copies the slots of the set from this node's state.
-func (s *Set) read() (c content, err error) {
-	c.locks = make([][]*state.Slot, s.count)
+func (s *Set) read() (c record.Content, err error) {
+	c.Locks = make([][]*state.Slot, s.count)
 	err = s.manager.replica.View(func(m *state.Machine) {
 		group, _ := m.Queue(statepb.QueueName_GROUP, s.group)
-		c.revision, c.time, c.workers = m.Revision(), m.Time(), slices.Clone(group.Slots)
-		c.drained, c.usage, c.valueBytes = drainedNodes(m), m.Usage(), m.Limits().GetValueBytes()
+		c.Revision, c.Time, c.Workers = m.Revision(), m.Time(), slices.Clone(group.Slots)
+		c.Drained, c.Usage, c.ValueBytes = drainedNodes(m), m.Usage(), m.Limits().GetValueBytes()
 
-		for i := range c.locks {
+		for i := range c.Locks {
 			lock, _ := m.Queue(statepb.QueueName_LOCK, s.lock(i))
-			c.locks[i] = slices.Clone(lock.Slots)
+			c.Locks[i] = slices.Clone(lock.Slots)
 		}
 	})
 
-	c.time = max(c.time, s.manager.agreedTime()) // the state has the time of its last change
+	c.Time = max(c.Time, s.manager.agreedTime()) // the state has the time of its last change
 	return c, err
 }
 
-func (s *Set) describe(c content) Status {
-	since := func(t uint64) time.Duration { return time.Duration(c.time-min(t, c.time)) * time.Millisecond }
+func (s *Set) describe(c record.Content) Status {
+	since := func(t uint64) time.Duration { return time.Duration(c.Time-min(t, c.Time)) * time.Millisecond }
 	status := Status{
 		Name:     s.name,
 		Count:    s.count,
-		Revision: c.revision,
-		PlanAge:  since(c.workers[len(c.workers)-1].Since),
+		Revision: c.Revision,
+		PlanAge:  since(c.Workers[len(c.Workers)-1].Since),
 		Shards:   make([]Info, s.count),
 	}
 
-	p := decodePlan(c.workers[0], s.count)
+	p := record.DecodePlan(c.Workers[0], s.count)
 	if p != nil {
 		status.PlanAge = since(p.Time)
 	}
 
 	owned, planned := make(map[uint64]int), make(map[uint64]int)
-	for i, slots := range c.locks {
+	for i, slots := range c.Locks {
 		info := &status.Shards[i]
 		info.Index = i
 
-		plannedID, _ := p.of(i)
+		plannedID, _ := p.Of(i)
 		planned[plannedID]++
 		if p != nil {
 			info.Planned = p.Workers[p.Owners[i]].Node
@@ -162,62 +154,62 @@ func (s *Set) describe(c content) Status {
 		}
 
 		holder := slots[0]
-		owned[workerOf(holder)]++
+		owned[record.WorkerOf(holder)]++
 		info.Owner, info.Token = queue.Name(holder.Member), holder.Token
-		info.Moving = p != nil && workerOf(holder) != plannedID
+		info.Moving = p != nil && record.WorkerOf(holder) != plannedID
 
-		record := decodeOwner(holder)
-		if record.Since > 0 {
-			info.Age = since(uint64(record.Since))
+		r := record.DecodeOwner(holder)
+		if r.Since > 0 {
+			info.Age = since(uint64(r.Since))
 		}
-		if record.Loading {
+		if r.Loading {
 			info.Age, info.Loading = 0, info.Age
 		}
-		if record.Draining > 0 {
-			info.Draining = since(record.Draining)
+		if r.Draining > 0 {
+			info.Draining = since(r.Draining)
 		}
 	}
 
-	var records []workerRecord
-	for _, slot := range c.workers {
-		record := decodeWorker(slot)
-		if record.Count != s.count { // it is about to fail
+	var records []record.Worker
+	for _, slot := range c.Workers {
+		r := record.DecodeWorker(slot)
+		if r.Count != s.count { // it is about to fail
 			continue
 		}
 
-		records = append(records, record)
+		records = append(records, r)
 		status.Workers = append(status.Workers, Worker{
-			Node:      record.Node,
-			Client:    record.Client,
+			Node:      r.Node,
+			Client:    r.Client,
 			Token:     slot.Token,
-			Weight:    record.Weight,
+			Weight:    r.Weight,
 			Owned:     owned[slot.Token],
 			Planned:   planned[slot.Token],
-			Leaving:   record.Leaving,
+			Leaving:   r.Leaving,
 			Age:       since(slot.Since),
-			MaxShards: record.Max,
-			Failing:   record.Failing,
-			Drained:   c.drained[record.Node],
-			Error:     record.Error,
+			MaxShards: r.Max,
+			Failing:   r.Failing,
+			Drained:   c.Drained[r.Node],
+			Error:     r.Error,
 		})
 	}
 
-	status.addReports(records, c.usage)
+	status.addReports(records, c.Usage)
 	if p != nil {
-		status.addLedger(p, instant(c.time))
+		status.addLedger(p, record.Instant(c.Time))
 	}
 	return status
 }
 
 // addReports adds what follows from the records of all workers together.
-func (s *Status) addReports(records []workerRecord, usage state.Usage) {
-	unreachable := unreachableNodes(records)
-	for w, record := range records {
-		s.Workers[w].Unreachable = unreachable[record.Node]
-		s.Blocked = cmp.Or(s.Blocked, record.Blocked)
+func (s *Status) addReports(records []record.Worker, usage state.Usage) {
+	unreachable := rules.UnreachableNodes(records)
+	for w, r := range records {
+		s.Workers[w].Unreachable = unreachable[r.Node]
+		s.Blocked = cmp.Or(s.Blocked, r.Blocked)
 
-		for i := range min(8*len(record.Failed), s.Count) {
-			if record.Failed.has(i) {
+		for i := range min(8*len(r.Failed), s.Count) {
+			if r.Failed.Has(i) {
 				s.Shards[i].Failed++
 			}
 		}
@@ -240,7 +232,7 @@ func (m *Manager) TroubledSets() ([]Status, error) { return m.describeSets(isTro
 
 // isTroubled reports whether the status of a group's set may show a problem. It decodes no lock.
 func isTroubled(m *state.Machine, group state.Queue) bool {
-	if slices.ContainsFunc(group.Slots, needsAttention) {
+	if slices.ContainsFunc(group.Slots, record.NeedsAttention) {
 		return true
 	}
 
@@ -249,9 +241,11 @@ func isTroubled(m *state.Machine, group state.Queue) bool {
 		if holder := lock.Slots[0]; drained[queue.Name(holder.Member)] || bytes.Contains(holder.Data, []byte(`"draining":`)) {
 			return true
 		}
-		owned += oneIf(!strings.Contains(lock.Name[len(prefix):], "/")) // or it belongs to another set
+		if !strings.Contains(lock.Name[len(prefix):], "/") { // or it belongs to another set
+			owned++
+		}
 	}
-	return owned < decodeWorker(group.Slots[0]).Count
+	return owned < record.DecodeWorker(group.Slots[0]).Count
 }
 
 // describeSets describes the sets that match, by name.
@@ -271,7 +265,7 @@ func (m *Manager) describeSets(match func(m *state.Machine, group state.Queue) b
 
 	var all []Status
 	for i, name := range names {
-		status, err := m.Set(name, decodeWorker(firsts[i]).Count).Status()
+		status, err := m.Set(name, record.DecodeWorker(firsts[i]).Count).Status()
 		switch {
 		case err == nil:
 			all = append(all, status)

@@ -1,4 +1,4 @@
-package shard
+package rules
 
 import (
 	"cmp"
@@ -6,14 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // reporting returns records from a text such as "a:b,c b: !c: ?d:". Each has a node and those that
 // it cannot call. ! marks a node that is isolated, and ? one of release 0.4.0.
-func reporting(text string) (workers []workerRecord) {
+func reporting(text string) (workers []record.Worker) {
 	for field := range strings.FieldsSeq(text) {
 		node, unreached, _ := strings.Cut(field, ":")
-		workers = append(workers, workerRecord{
+		workers = append(workers, record.Worker{
 			Node:      strings.TrimLeft(node, "!?"),
 			Reports:   node[0] != '?',
 			Handles:   true,
@@ -36,7 +38,7 @@ func TestUnreachableNodes(t *testing.T) {
 		"a:b a:b b: c:": "",
 		"a:d b:d c: d:": "d",
 	} {
-		if got := strings.Join(slices.Sorted(maps.Keys(unreachableNodes(reporting(text)))), " "); got != want {
+		if got := strings.Join(slices.Sorted(maps.Keys(UnreachableNodes(reporting(text)))), " "); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
@@ -71,7 +73,7 @@ func TestReportsAfterIsolation(t *testing.T) {
 		"others report one": {"- - - - ab", "- ! ! ! b", "b"},
 		"a witness answers": {"w w w w ab", "- ab ab ab ab", ""},
 	} {
-		var p prober
+		var p Probes
 		var got []string
 		for round := range strings.FieldsSeq(tt.rounds) {
 			reached := map[string]bool{"a": false, "b": false, "w": false}
@@ -79,8 +81,8 @@ func TestReportsAfterIsolation(t *testing.T) {
 				reached[node] = strings.Contains(round, node)
 			}
 
-			p.record([]string{"a", "b"}, reached, func(node string) bool { return node == tt.others })
-			report, isolated := p.report()
+			p.Add([]string{"a", "b"}, reached, func(node string) bool { return node == tt.others })
+			report, isolated := p.Report()
 			if isolated {
 				report = append(report, "!")
 			}
@@ -101,12 +103,23 @@ func TestProbeTargets(t *testing.T) {
 		"a: b: c: d: e:a": "c d a",
 		"a:c b: c: d: e:": "c d e",
 	} {
-		if got := strings.Join(probeTargets("b", reporting(text)), " "); got != want {
+		if got := strings.Join(ProbeTargets("b", reporting(text)), " "); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
 
-	if got := probeTargets("b", []workerRecord{{Node: "a"}, {Node: "b"}}); got != nil {
+	if got := ProbeTargets("b", []record.Worker{{Node: "a"}, {Node: "b"}}); got != nil {
 		t.Errorf("a set without calls checks %v", got)
+	}
+}
+
+// Two such workers would otherwise outvote the two sound ones in a cluster of four.
+func TestWorkerThatReachesNoneAccusesNone(t *testing.T) {
+	var p Probes
+	for range probesToKeep {
+		p.Add([]string{"b", "c", "d"}, map[string]bool{"b": false, "c": false, "d": false}, func(string) bool { return false })
+	}
+	if unreached, isolated := p.Report(); unreached != nil || !isolated {
+		t.Errorf("it reports %v; isolated: %v", unreached, isolated)
 	}
 }

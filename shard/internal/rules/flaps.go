@@ -1,4 +1,4 @@
-package shard
+package rules
 
 import (
 	"maps"
@@ -14,22 +14,25 @@ const (
 	minFlapDelay, maxFlapDelay = 2 * time.Second, time.Minute
 )
 
-// flaps counts, by node, the workers that were lost without leaving. Every worker counts, so that a
+// Flaps counts, by node, the workers that were lost without leaving. Every worker counts, so that a
 // new planner knows them too.
-type flaps map[string]flap
+type Flaps map[string]flap
 
 type flap struct {
 	losses int
 	last   time.Time
 }
 
-func (f flaps) add(node string, now time.Time) {
+// Add counts the loss of a worker on a node.
+func (f Flaps) Add(node string, now time.Time) {
 	maps.DeleteFunc(f, func(_ string, old flap) bool { return now.Sub(old.last) > flapMemory })
 	f[node] = flap{losses: f[node].losses + 1, last: now}
 }
 
-// delay returns how long a worker that joins on a node at this time must stay before it gets shards.
-func (f flaps) delay(node string, joined time.Time) time.Duration {
+// Delay returns how long a worker that joins on a node at this time must stay before it gets shards:
+// 0 after one loss, 2 s after the second, and then twice as long each time, up to a minute. Five
+// minutes without a loss reset that.
+func (f Flaps) Delay(node string, joined time.Time) time.Duration {
 	known := f[node]
 	if known.losses < 2 || joined.Sub(known.last) > flapMemory {
 		return 0

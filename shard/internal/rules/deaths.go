@@ -1,4 +1,4 @@
-package shard
+package rules
 
 import (
 	"cmp"
@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // deathRecord sums up the deaths of a shard's owners.
 type deathRecord struct {
 	deaths, proven int
 	nodes          []string
-	last           death
+	last           record.Death
 	suspect        bool
 	clearing       time.Duration // how long it must run to be cleared
 }
@@ -21,15 +22,15 @@ type deathRecord struct {
 func (r deathRecord) isAccused() bool { return r.proven >= provenDeaths }
 
 func (j *shardJudge) deathsOf(index int) (r deathRecord) {
-	for _, d := range j.ledger.Deaths {
-		if !d.Shards.has(index) {
+	for _, d := range j.Ledger.Deaths {
+		if !d.Shards.Has(index) {
 			continue
 		}
 
 		if r.deaths++; r.deaths == 1 { // before that it may have run for months
 			d.Lasted = 0
 		} else {
-			r.clearing = min(max(2*d.Lasted, 2*r.last.Lasted, minClearing), memory)
+			r.clearing = min(max(2*d.Lasted, 2*r.last.Lasted, minClearing), Memory)
 		}
 		if d.Proven {
 			r.proven++
@@ -40,7 +41,7 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 		r.last = d
 	}
 
-	r.clearing = cmp.Or(r.clearing, memory)
+	r.clearing = cmp.Or(r.clearing, Memory)
 	r.suspect = r.deaths >= suspectDeaths && len(r.nodes) > 1 || r.deaths >= loneDeaths
 	if j.oneNode { // there is no other node to compare with, so only a crash loop counts
 		r.clearing = min(r.clearing, maxProof)
@@ -50,7 +51,7 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 
 // suspectsAmong returns those of the shards that are suspects or in quarantine.
 func (j *shardJudge) suspectsAmong(shards []int) []int {
-	return slices.DeleteFunc(slices.Clone(shards), func(i int) bool { return !j.deathsOf(i).suspect && !j.ledger.isQuarantined(i) })
+	return slices.DeleteFunc(slices.Clone(shards), func(i int) bool { return !j.deathsOf(i).suspect && !j.Ledger.IsQuarantined(i) })
 }
 
 // skipOutage keeps a time without workers, such as a loss of the quorum, from counting as time that
@@ -58,35 +59,35 @@ func (j *shardJudge) suspectsAmong(shards []int) []int {
 // are back know how long it was.
 func (j *shardJudge) skipOutage() {
 	var absences []time.Duration
-	for _, w := range j.workers {
-		if w.Absent > 0 && slices.ContainsFunc(j.losses, func(l loss) bool { return l.run() == w.Run }) {
+	for _, w := range j.Workers {
+		if w.Absent > 0 && slices.ContainsFunc(j.Losses, func(l Loss) bool { return l.FirstID() == w.Run }) {
 			absences = append(absences, w.Absent)
 		}
 	}
-	if len(j.losses) < j.planned || absences == nil {
+	if len(j.Losses) < j.Planned || absences == nil {
 		return
 	}
 
 	outage := slices.Min(absences)
-	for i, d := range j.ledger.Deaths {
-		j.ledger.Deaths[i].At = min(d.At.add(outage), j.now)
+	for i, d := range j.Ledger.Deaths {
+		j.Ledger.Deaths[i].At = min(d.At.Add(outage), j.Now)
 	}
-	j.losses = slices.Clone(j.losses)
-	for i, l := range j.losses {
-		j.losses[i].Suspected = l.Suspected.add(outage)
+	j.Losses = slices.Clone(j.Losses)
+	for i, l := range j.Losses {
+		j.Losses[i].Suspected = l.Suspected.Add(outage)
 	}
 }
 
 // countDeaths adds the losses to the ledger. A worker that is back has only lost its session.
 func (j *shardJudge) countDeaths() {
 	lives := func(run uint64) bool {
-		return slices.ContainsFunc(j.workers, func(w workerRecord) bool { return w.Run == run })
+		return slices.ContainsFunc(j.Workers, func(w record.Worker) bool { return w.Run == run })
 	}
-	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return lives(d.Run) })
+	j.Ledger.Deaths = slices.DeleteFunc(j.Ledger.Deaths, func(d record.Death) bool { return lives(d.Run) })
 
 	// Without a new plan, a shard can kill only its owner and its successor.
-	dead := slices.DeleteFunc(slices.Clone(j.losses), func(l loss) bool { return lives(l.run()) })
-	if shared := len(dead) == j.planned && j.planned > 2; !shared {
+	dead := slices.DeleteFunc(slices.Clone(j.Losses), func(l Loss) bool { return lives(l.FirstID()) })
+	if shared := len(dead) == j.Planned && j.Planned > 2; !shared {
 		for _, l := range dead {
 			j.addDeath(l)
 		}
@@ -95,25 +96,25 @@ func (j *shardJudge) countDeaths() {
 
 // addDeath counts a death against the shards of a worker. If it had suspects, it spares those without
 // an earlier death, so that the search narrows. A trial in quarantine takes all the blame.
-func (j *shardJudge) addDeath(l loss) {
-	suspects := j.suspectsAmong(l.shards)
-	trial := len(suspects) == 1 && j.ledger.isQuarantined(suspects[0])
+func (j *shardJudge) addDeath(l Loss) {
+	suspects := j.suspectsAmong(l.Shards)
+	trial := len(suspects) == 1 && j.Ledger.IsQuarantined(suspects[0])
 
-	d := death{Run: l.run(), Node: l.Node, At: j.now}
-	var started instant
-	for _, index := range l.shards {
-		if r := j.deathsOf(index); len(suspects) == 0 || r.deaths > 0 && !trial || j.ledger.isQuarantined(index) {
-			d.Shards, started = d.Shards.with(index), max(started, r.last.At)
+	d := record.Death{Run: l.FirstID(), Node: l.Node, At: j.Now}
+	var started record.Instant
+	for _, index := range l.Shards {
+		if r := j.deathsOf(index); len(suspects) == 0 || r.deaths > 0 && !trial || j.Ledger.IsQuarantined(index) {
+			d.Shards, started = d.Shards.With(index), max(started, r.last.At)
 		}
 	}
 	if len(suspects) > 0 {
 		started = max(started, l.Suspected)
 	}
-	d.Lasted = min(j.now.since(started), memory)
+	d.Lasted = min(j.Now.Since(started), Memory)
 
-	j.ledger.Deaths = append(j.ledger.Deaths, d)
-	added := &j.ledger.Deaths[len(j.ledger.Deaths)-1]
-	added.Suspects = len(j.suspectsAmong(l.shards))
+	j.Ledger.Deaths = append(j.Ledger.Deaths, d)
+	added := &j.Ledger.Deaths[len(j.Ledger.Deaths)-1]
+	added.Suspects = len(j.suspectsAmong(l.Shards))
 	if added.Proven = len(suspects) == 1 && added.Suspects == 1; !added.Proven {
 		j.separate(suspects)
 		return
@@ -121,7 +122,7 @@ func (j *shardJudge) addDeath(l loss) {
 
 	index := suspects[0]
 	if r := j.deathsOf(index); trial || r.isAccused() && j.standsOut(index) {
-		t := j.open(index, j.now)
+		t := j.open(index, j.Now)
 		if r.deaths > 1 {
 			t.Lasted = r.clearing / 2
 		}
@@ -130,10 +131,10 @@ func (j *shardJudge) addDeath(l loss) {
 		kills := t.Quarantine.Kills + 1
 		pause := retry.Backoff{Min: minDeathPause, Max: maxQuarantinePause}.After(2*kills - 1)
 		cause := fmt.Sprintf("its owners keep dying, the last on %s", l.Node)
-		t.Quarantine = quarantine{Cause: cause, Kills: kills, Revision: j.revision, Due: j.now.add(pause)}
+		t.Quarantine = record.Quarantine{Cause: cause, Kills: kills, Revision: j.Revision, Due: j.Now.Add(pause)}
 
 		// It explains its deaths, so they count against no other shard.
-		j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return d.Shards.has(index) })
+		j.Ledger.Deaths = slices.DeleteFunc(j.Ledger.Deaths, func(d record.Death) bool { return d.Shards.Has(index) })
 	}
 }
 
@@ -141,8 +142,8 @@ func (j *shardJudge) addDeath(l loss) {
 // on each is tried alone.
 func (j *shardJudge) separate(shards []int) {
 	for _, index := range shards {
-		if t := j.ledger.find(index); t != nil && t.Quarantine.Together {
-			t.Quarantine = quarantine{Cause: t.Quarantine.Cause, Kills: 1, Revision: j.revision, Due: j.now.add(minDeathPause)}
+		if t := j.Ledger.Find(index); t != nil && t.Quarantine.Together {
+			t.Quarantine = record.Quarantine{Cause: t.Quarantine.Cause, Kills: 1, Revision: j.Revision, Due: j.Now.Add(minDeathPause)}
 		}
 	}
 }
@@ -150,16 +151,16 @@ func (j *shardJudge) separate(shards []int) {
 // forgetDeaths drops the oldest deaths, and all closed ones once workers have stopped dying. A closed
 // death never displaces an open one.
 func (j *shardJudge) forgetDeaths() {
-	all, open := j.ledger.Deaths, len(j.ledger.openDeaths())
-	j.ledger.Deaths = nil
+	all, open := j.Ledger.Deaths, len(j.Ledger.OpenDeaths())
+	j.Ledger.Deaths = nil
 	for i, d := range all {
-		keep := len(all)-i <= maxDeaths && j.now.since(all[len(all)-1].At) < memory
-		if !d.isClosed() {
-			keep = open <= maxDeaths
+		keep := len(all)-i <= MaxDeaths && j.Now.Since(all[len(all)-1].At) < Memory
+		if !d.IsClosed() {
+			keep = open <= MaxDeaths
 			open--
 		}
 		if keep {
-			j.ledger.Deaths = append(j.ledger.Deaths, d)
+			j.Ledger.Deaths = append(j.Ledger.Deaths, d)
 		}
 	}
 }

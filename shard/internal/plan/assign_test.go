@@ -1,14 +1,16 @@
-package shard
+package plan
 
 import (
 	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 func drawWeights(t *rapid.T, least int) []int {
-	most := rapid.SampledFrom([]int{1, 1, 4, MaxWeight}).Draw(t, "highest weight")
+	most := rapid.SampledFrom([]int{1, 1, 4, record.MaxWeight}).Draw(t, "highest weight")
 	return rapid.SliceOfN(rapid.IntRange(1, most), least, 12).Draw(t, "weights")
 }
 
@@ -192,7 +194,7 @@ func TestSuccessorsFollowWeights(t *testing.T) {
 
 func BenchmarkAssign(b *testing.B) {
 	weights := slices.Repeat([]int{1}, 100)
-	current := assign(weights[1:], constraints{}, unassigned(MaxCount))
+	current := assign(weights[1:], constraints{}, unassigned(record.MaxCount))
 
 	for b.Loop() {
 		assign(weights, constraints{}, current)

@@ -1,23 +1,25 @@
-package shard
+package plan
 
 import (
 	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 func TestSuccessorsAreInOtherZones(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		weights := drawWeights(t, 2)
 		zones := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "a", "b", "c", ""}), len(weights), len(weights)).Draw(t, "zones")
-		current, rules := drawAssignment(t, len(weights)), constraints{zones: zones}
-		a := assign(weights, rules, current)
+		current, c := drawAssignment(t, len(weights)), constraints{zones: zones}
+		a := assign(weights, c, current)
 
 		if !slices.Equal(a.owners, assign(weights, constraints{}, current).owners) {
 			t.Fatal("zones have changed the owners")
 		}
-		if again := assign(weights, rules, a); !slices.Equal(a.successors, again.successors) {
+		if again := assign(weights, c, a); !slices.Equal(a.successors, again.successors) {
 			t.Fatalf("the next plan differs: %v, then %v", a, again)
 		}
 
@@ -49,8 +51,8 @@ func TestLossOfZoneLeavesShardsBalanced(t *testing.T) {
 
 // A successor in the same zone is better than none.
 func TestSuccessorsWhenOtherZonesAreFull(t *testing.T) {
-	rules := constraints{zones: []string{"a", "a", "b"}, limits: []int{MaxCount, MaxCount, 4}}
-	a := assign([]int{1, 1, 1}, rules, unassigned(9))
+	c := constraints{zones: []string{"a", "a", "b"}, limits: []int{record.MaxCount, record.MaxCount, 4}}
+	a := assign([]int{1, 1, 1}, c, unassigned(9))
 
 	for gone := range 2 {
 		if got := countOwned(2, without(a, gone).owners); !slices.Equal(got, []int{5, 4}) {

@@ -1,6 +1,7 @@
-package shard
+package rules
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,9 +12,11 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// TestRules runs the scripts in testdata/rules. The commands are "worker" and "shards", which print
+// TestRules runs the scripts in testdata. The commands are "worker" and "shards", which print
 // that part of the verdict. With the argument "new" they forget all facts first. Each line of the
 // input adds a fact, after which the rules are applied:
 //
@@ -33,12 +36,16 @@ import (
 //	die name=a shards=(1,2) [returns]
 //	error name=a shards=1 [failing] [worked] [avoids]
 //	retry shards=1
+//
+// A peer has one shard, and "old" is release 0.5.0. "slow" is a load that has just become slow, and
+// "elsewhere" sets Facts.RunsElsewhere once. A new worker on the same node replaces one that dies. A
+// shard avoids the worker after an "error" only with "avoids". Workers are numbered from 1 as they join.
 func TestRules(t *testing.T) {
-	datadriven.Walk(t, "testdata/rules", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var s *script
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.HasArg("new") {
-				s = &script{facts: facts{now: time.Unix(1e6, 0), slow: make(map[int]time.Duration)}}
+				s = &script{Facts: Facts{Now: time.Unix(1e6, 0), Slow: make(map[int]time.Duration)}}
 			}
 
 			var v verdict
@@ -91,31 +98,36 @@ func (l line) duration(key string) time.Duration {
 	return d
 }
 
+type verdict struct {
+	worker WorkerVerdict
+	shards ShardVerdict
+}
+
 type script struct {
-	facts
-	history history
+	Facts
+	set     *SetFacts // nil in scripts about a worker
+	history History
 	lastRun uint64
 }
 
 func (s *script) step(l line) verdict {
 	if l.Cmd == "wait" {
-		s.now = s.now.Add(l.duration("for"))
-		for index := range s.slow {
-			s.slow[index] += l.duration("for")
+		s.Now = s.Now.Add(l.duration("for"))
+		for index := range s.Slow {
+			s.Slow[index] += l.duration("for")
 		}
 	} else if !s.addWorkerFact(l) {
 		s.addSetFact(l)
 	}
 
-	if s.set != nil {
-		s.set.now = instant(s.now.UnixMilli())
-		s.set.revision++
-	}
-	v := judge(&s.history, s.facts)
+	v := verdict{worker: s.history.Judge(s.Facts)}
+	s.Results, s.RunsElsewhere = nil, false
 
-	s.results, s.runsElsewhere = nil, false
 	if s.set != nil {
-		s.set.ledger, s.set.losses = v.shards.ledger, nil
+		s.set.Now = record.Instant(s.Now.UnixMilli())
+		s.set.Revision++
+		v.shards = JudgeShards(*s.set)
+		s.set.Ledger, s.set.Losses = v.shards.Ledger, nil
 	}
 	return v
 }
@@ -123,33 +135,36 @@ func (s *script) step(l line) verdict {
 func (s *script) addWorkerFact(l line) bool {
 	switch l.Cmd {
 	case "self":
-		s.client, s.runs, s.loadTimeout = l.HasArg("client"), l.HasArg("runs"), l.duration("timeout")
+		s.Client, s.Runs, s.LoadTimeout = l.HasArg("client"), l.HasArg("runs"), l.duration("timeout")
 	case "peer":
-		w := peer{good: !l.HasArg("failing"), planned: 1}
+		w := Peer{Good: !l.HasArg("failing"), Planned: 1}
 		w.Node, w.Reports, w.Compares = l.texts("name")[0], true, !l.HasArg("old")
-		w.Serves, w.Failing, w.Max = l.HasArg("serves"), !w.good, oneIf(l.HasArg("full"))
+		w.Serves, w.Failing = l.HasArg("serves"), !w.Good
+		if l.HasArg("full") {
+			w.Max = 1
+		}
 		for _, index := range l.numbers("failed") {
-			w.Failed = w.Failed.with(index)
+			w.Failed = w.Failed.With(index)
 		}
 		for _, index := range l.numbers("loaded") {
 			w.Took = map[int]time.Duration{index: l.duration("in")}
 		}
-		s.others = append(slices.DeleteFunc(s.others, func(old peer) bool { return old.Node == w.Node }), w)
+		s.Others = append(slices.DeleteFunc(s.Others, func(old Peer) bool { return old.Node == w.Node }), w)
 	case "fail", "succeed":
 		for _, index := range l.numbers("shards") {
-			r := result{index: index, loading: l.duration("loading"), served: l.duration("served"), alone: l.HasArg("alone")}
+			r := Result{Index: index, Loading: l.duration("loading"), Served: l.duration("served"), Alone: l.HasArg("alone")}
 			if l.Cmd == "fail" {
-				r.err = "no database"
+				r.Err = "no database"
 			}
-			s.results = append(s.results, r)
-			delete(s.slow, index)
+			s.Results = append(s.Results, r)
+			delete(s.Slow, index)
 		}
 	case "slow":
-		s.slow[l.numbers("shards")[0]] = (&Set{loadTimeout: s.loadTimeout}).slowAfter()
+		s.Slow[l.numbers("shards")[0]] = cmp.Or(s.LoadTimeout, SlowLoad)
 	case "elsewhere":
-		s.runsElsewhere = true
+		s.RunsElsewhere = true
 	case "quarantined":
-		s.ledger.Troubles = []trouble{{Index: l.numbers("shards")[0], Quarantine: quarantine{Cause: "errors"}}}
+		s.Ledger.Troubles = []record.Trouble{{Index: l.numbers("shards")[0], Quarantine: record.Quarantine{Cause: "errors"}}}
 	default:
 		return false
 	}
@@ -157,95 +172,95 @@ func (s *script) addWorkerFact(l line) bool {
 }
 
 func (s *script) addSetFact(l line) {
-	now, shards := instant(s.now.UnixMilli()), l.numbers("shards")
-	join := func(node string) workerRecord {
+	now, shards := record.Instant(s.Now.UnixMilli()), l.numbers("shards")
+	join := func(node string) record.Worker {
 		s.lastRun++
-		return workerRecord{Node: node, Run: s.lastRun}
+		return record.Worker{Node: node, Run: s.lastRun}
 	}
-	stop := func() *workerRecord {
+	stop := func() *record.Worker {
 		for _, index := range shards {
-			s.set.shards[index] = shardFacts{}
+			s.set.Shards[index] = ShardFacts{}
 		}
-		return &s.set.workers[slices.IndexFunc(s.set.workers, func(w workerRecord) bool { return w.Node == l.texts("name")[0] })]
+		return &s.set.Workers[slices.IndexFunc(s.set.Workers, func(w record.Worker) bool { return w.Node == l.texts("name")[0] })]
 	}
 
 	switch l.Cmd {
 	case "set":
-		s.set = &setFacts{shards: make([]shardFacts, l.numbers("count")[0]), planned: len(l.texts("workers"))}
+		s.set = &SetFacts{Shards: make([]ShardFacts, l.numbers("count")[0]), Planned: len(l.texts("workers"))}
 		for _, node := range l.texts("workers") {
-			s.set.workers = append(s.set.workers, join(node))
+			s.set.Workers = append(s.set.Workers, join(node))
 			if !l.HasArg("full") {
-				s.set.vacant = append(s.set.vacant, s.lastRun)
+				s.set.Vacant = append(s.set.Vacant, s.lastRun)
 			}
 		}
 	case "join":
-		s.set.workers = append(s.set.workers, join(l.texts("name")[0]))
-		s.set.vacant = append(s.set.vacant, s.lastRun)
+		s.set.Workers = append(s.set.Workers, join(l.texts("name")[0]))
+		s.set.Vacant = append(s.set.Vacant, s.lastRun)
 	case "run":
 		for _, index := range shards {
-			s.set.shards[index] = shardFacts{since: now, loaded: true}
+			s.set.Shards[index] = ShardFacts{Since: now, Loaded: true}
 		}
 	case "die":
 		w := stop()
-		s.set.losses = []loss{{planWorker{ID: w.Run, Node: w.Node, Suspected: now}, shards}}
+		s.set.Losses = []Loss{{record.PlanWorker{ID: w.Run, Node: w.Node, Suspected: now}, shards}}
 		if !l.HasArg("returns") {
 			*w = join(w.Node)
 		}
 	case "error":
 		w := stop()
-		w.Failing, w.Error, w.Recent = l.HasArg("failing"), failurePrefix(shards[0])+"no database", nil
+		w.Failing, w.Error, w.Recent = l.HasArg("failing"), FailurePrefix(shards[0])+"no database", nil
 		w.Worked = l.HasArg("worked")
 		for _, index := range shards {
-			w.Recent = append(w.Recent, failedAttempt{Index: index, Began: now})
+			w.Recent = append(w.Recent, record.FailedAttempt{Index: index, Began: now})
 			if l.HasArg("avoids") {
-				w.Failed = w.Failed.with(index)
+				w.Failed = w.Failed.With(index)
 			}
 		}
 	case "retry":
-		s.set.retries = map[int]uint64{shards[0]: s.set.revision + 1}
+		s.set.Retries = map[int]uint64{shards[0]: s.set.Revision + 1}
 	default:
 		l.Fatalf(l.t, "unknown fact %q", l.Cmd)
 	}
 }
 
-func (s *script) describeWorker(v workerVerdict) string {
+func (s *script) describeWorker(v WorkerVerdict) string {
 	text := "good"
 	switch {
-	case v.report.Trial > 0:
+	case v.Report.Trial > 0:
 		text = "failing, asks for a trial"
-	case v.report.Failing && s.history.trialAt.After(s.now):
-		text = fmt.Sprint("failing, pauses for ", s.history.trialAt.Sub(s.now))
-	case v.report.Failing:
+	case v.Report.Failing && s.history.trialAt.After(s.Now):
+		text = fmt.Sprint("failing, pauses for ", s.history.trialAt.Sub(s.Now))
+	case v.Report.Failing:
 		text = "failing"
 	}
 
-	if v.unready {
+	if v.Unready {
 		text += "; unready"
 	}
-	if v.report.Failed != nil {
-		text += fmt.Sprint("; avoided by ", slices.Collect(v.report.Failed.all()))
+	if v.Report.Failed != nil {
+		text += fmt.Sprint("; avoided by ", slices.Collect(v.Report.Failed.All()))
 	}
-	if v.cancel != nil {
-		text += fmt.Sprint("; cancels ", v.cancel)
+	if v.Cancel != nil {
+		text += fmt.Sprint("; cancels ", v.Cancel)
 	}
 	return text
 }
 
-func (s *script) describeShards(v shardVerdict) string {
+func (s *script) describeShards(v ShardVerdict) string {
 	groups := make(map[string][]int)
-	for _, suspect := range v.suspects {
-		text := fmt.Sprintf("suspect, %d on a worker", suspect.limit)
-		if suspect.trial {
+	for _, suspect := range v.Suspects {
+		text := fmt.Sprintf("suspect, %d on a worker", suspect.Limit)
+		if suspect.Trial {
 			text = "on trial"
 		}
-		if suspect.on != 0 {
-			text += fmt.Sprint(" on worker ", suspect.on)
+		if suspect.On != 0 {
+			text += fmt.Sprint(" on worker ", suspect.On)
 		}
-		groups[text] = append(groups[text], suspect.index)
+		groups[text] = append(groups[text], suspect.Index)
 	}
-	for index := range v.withheld.all() {
-		q := v.ledger.find(index).Quarantine
-		text := fmt.Sprintf("quarantined for %v: %s", q.Due.since(s.set.now), q.Cause)
+	for index := range v.Withheld.All() {
+		q := v.Ledger.Find(index).Quarantine
+		text := fmt.Sprintf("quarantined for %v: %s", q.Due.Since(s.set.Now), q.Cause)
 		groups[text] = append(groups[text], index)
 	}
 
@@ -253,7 +268,7 @@ func (s *script) describeShards(v shardVerdict) string {
 	for _, text := range slices.Sorted(maps.Keys(groups)) {
 		lines = append(lines, fmt.Sprint(groups[text], " ", text))
 	}
-	if v.hold {
+	if v.Hold {
 		lines = append(lines, "no moves")
 	}
 	if lines == nil {
@@ -269,7 +284,7 @@ func TestDescribeFailure(t *testing.T) {
 		"panic\ngoroutine 7 [running]:\nmain.f()": "panic",
 		"a" + strings.Repeat(euros, 3) + "z":      "a" + euros + " … " + euros + "z",
 	} {
-		if got := describeFailure(3, errors.New(text)); got != "shard 3: "+want {
+		if got := DescribeFailure(3, errors.New(text)); got != "shard 3: "+want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

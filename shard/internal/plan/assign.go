@@ -1,12 +1,14 @@
-package shard
+package plan
 
 import (
 	"cmp"
 	"slices"
+
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // none is the index of no worker.
-const none = -1
+const none = record.None
 
 // assignment has the index of a worker, or none, for each shard.
 type assignment struct {

@@ -1,9 +1,11 @@
-package shard
+package rules
 
 import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/kith-go/kith/shard/internal/record"
 )
 
 // Workers also die for reasons other than their shards, and among many shards one is always unlucky.
@@ -23,13 +25,13 @@ const (
 // standsOut reports whether the owners of an accused shard die clearly faster than other workers.
 // That is always so if no others die.
 func (j *shardJudge) standsOut(index int) bool {
-	own := j.ledger.deathsWith(index)
+	own := j.Ledger.DeathsWith(index)
 	rate := j.controlRate(own[0].At)
 
 	// It may have been unlucky before it began to kill, so its latest deaths can suffice.
 	var lived time.Duration
 	for i := len(own) - 1; i > 0; i-- {
-		life := own[i].At.since(own[i-1].At)
+		life := own[i].At.Since(own[i-1].At)
 		if own[i].Proven { // it may have waited for its turn
 			life = min(life, own[i].Lasted)
 		}
@@ -46,39 +48,34 @@ func (j *shardJudge) standsOut(index int) bool {
 // waves, so it is the highest mean of the periods that reach back to from, or further.
 //
 // It includes one standard error. The count is small, and is lowest just when a shard is unlucky.
-func (j *shardJudge) controlRate(from instant) float64 {
+func (j *shardJudge) controlRate(from record.Instant) float64 {
 	var accused []int
-	for index := range j.shards {
+	for index := range j.Shards {
 		if j.deathsOf(index).isAccused() {
 			accused = append(accused, index)
 		}
 	}
 
 	// Until it is a suspect, a shard can also kill its successor. One plan then sees both deaths.
-	withSuccessor := make(map[instant]bool)
+	withSuccessor := make(map[record.Instant]bool)
 	for _, index := range accused {
-		own := j.ledger.deathsWith(index)
+		own := j.Ledger.DeathsWith(index)
 		for _, d := range own[:min(len(own), suspectDeaths)] {
 			withSuccessor[d.At] = true
 		}
 	}
 
 	var deaths, rate float64
-	latest := j.ledger.Deaths[max(len(j.ledger.Deaths)-maxDeaths, 0):] // before these, closed ones are missing
+	latest := j.Ledger.Deaths[max(len(j.Ledger.Deaths)-MaxDeaths, 0):] // before these, closed ones are missing
 	for i, d := range slices.Backward(latest) {
-		if !slices.ContainsFunc(accused, d.Shards.has) && !withSuccessor[d.At] {
+		if !slices.ContainsFunc(accused, d.Shards.Has) && !withSuccessor[d.At] {
 			deaths++
 		}
 		if d.At <= from || i == 0 {
-			rate = max(rate, (deaths+math.Sqrt(deaths))/max(j.now.since(d.At), minLife).Seconds())
+			rate = max(rate, (deaths+math.Sqrt(deaths))/max(j.Now.Since(d.At), minLife).Seconds())
 		}
 	}
-	return rate / float64(max(j.planned-1, 1))
-}
-
-// deathsWith returns the deaths that count against a shard, oldest first.
-func (l ledger) deathsWith(index int) []death {
-	return slices.DeleteFunc(slices.Clone(l.Deaths), func(d death) bool { return !d.Shards.has(index) })
+	return rate / float64(max(j.Planned-1, 1))
 }
 
 // isUnlikely reports whether so many deaths are too many for a Poisson distribution with this mean.

@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kith-go/kith/shard/internal/rules"
+)
+
+// withheld stands in for the owner of a shard that must get none, while place runs.
+const withheld = -2
+
+// suspectLoad is what placeSuspects has given a worker.
+type suspectLoad struct{ count, limit int }
+
+func (l suspectLoad) admits(s rules.Suspect) bool {
+	return l.count < min(cmp.Or(l.limit, s.Limit), s.Limit)
+}
+
+// placeSuspects chooses the workers of the suspects. Those of trials go into owners, so that they
+// displace no other shard. The others become fixed, and count in the balance.
+func (p Placement) placeSuspects(owners []int, fixed []bool) {
+	for _, s := range p.Verdict.Suspects {
+		fixed[s.Index] = false
+	}
+
+	// A worker has room unless it is full of shards that balance cannot move.
+	counts, held := countOwned(len(p.Workers), owners), countOwned(len(p.Workers), p.holders)
+	for i, holder := range p.holders {
+		if fixed[i] && owners[i] == none {
+			counts[holder]++
+		}
+	}
+
+	loads := make([]suspectLoad, len(p.Workers))
+	takes := func(w int) bool { return slices.Contains(p.takers, w) && p.Workers[w].hasRoom(counts[w]) }
+	give := func(s rules.Suspect, w int) {
+		loads[w] = suspectLoad{loads[w].count + 1, min(cmp.Or(loads[w].limit, s.Limit), s.Limit)}
+		counts[w]++
+		p.current.owners[s.Index], fixed[s.Index] = w, true
+		if s.Trial {
+			owners[s.Index] = w
+		}
+	}
+
+	var rest []rules.Suspect
+	for _, s := range p.Verdict.Suspects {
+		switch w := p.current.owners[s.Index]; {
+		case owners[s.Index] != none:
+		case takes(w) && loads[w].admits(s):
+			give(s, w)
+		default:
+			rest = append(rest, s)
+		}
+	}
+
+	for _, s := range rest {
+		choices := slices.DeleteFunc(slices.Clone(p.takers), func(w int) bool { return !takes(w) })
+		if len(choices) == 0 {
+			continue
+		}
+
+		// The nodes that have died with it may be the cause, so all others come first.
+		died := func(w int) bool { return slices.Contains(s.Avoid, p.Workers[w].Node) }
+		cost := func(w int) []int {
+			chosen := cmp.Or(p.Workers[w].Run, p.Workers[w].ID) == s.On
+			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), oneIf(!chosen), loads[w].count, held[w], -w}
+		}
+		switch best := slices.MinFunc(choices, func(a, b int) int { return slices.Compare(cost(a), cost(b)) }); {
+		case loads[best].admits(s):
+			give(s, best)
+		case takes(p.holders[s.Index]): // a suspicion stops no shard
+			give(s, p.holders[s.Index])
+		case s.Waits && (s.Trial || died(best)) && p.holders[s.Index] == none:
+			owners[s.Index] = withheld
+		default:
+			give(s, best)
+		}
+	}
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
+}

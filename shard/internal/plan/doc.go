@@ -1,0 +1,2 @@
+// Package plan decides which worker gets which shard.
+package plan

@@ -1,0 +1,123 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/kith-go/kith/shard/internal/record"
+)
+
+// MakePlan returns a plan that starts from the locks as they are. input has the workers, the verdict
+// and spread. before may be nil.
+func MakePlan(set string, c record.Content, input Placement, before *record.Plan) *record.Plan {
+	workers := input.Workers
+	input.takers, input.tries = takers(set, workers), trials(before, workers)
+	input.holders, input.current = locate(c, input, before)
+	next := input.place()
+
+	p := &record.Plan{Revision: c.Revision, Time: c.Time, Owners: next.owners, Successors: next.successors}
+	p.Ledger, p.Apart = input.Verdict.Ledger, input.Verdict.Apart()
+	for i, w := range workers {
+		entry := record.PlanWorker{ID: w.ID, Node: w.Node, Standing: w.Standing, Run: w.Run, Suspected: before.Worker(w.ID).Suspected}
+		if input.tries[i] != none {
+			entry.Trial, entry.Tries = w.Trial, input.tries[i]
+		}
+		p.Workers = append(p.Workers, entry)
+	}
+
+	if slices.Contains(p.Owners, none) {
+		p.Workers = append(p.Workers, record.PlanWorker{})
+	}
+	for i, owner := range p.Owners {
+		if owner == none {
+			p.Owners[i] = len(workers)
+		}
+
+		was, _ := before.Of(i)
+		if now, _ := p.Of(i); now != was {
+			p.Moves++
+			if now != 0 && p.Apart.Has(i) {
+				p.Workers[owner].Suspected = record.Instant(c.Time)
+			}
+		}
+	}
+
+	p.Cause = describeChange(before, p)
+	return p
+}
+
+// locate returns the fields holders and current of a placement.
+func locate(c record.Content, p Placement, before *record.Plan) (holders []int, current assignment) {
+	indexOf, takerIndexOf := make(map[uint64]int), make(map[uint64]int)
+	for i, w := range p.Workers {
+		indexOf[w.ID] = i
+	}
+	for _, i := range p.takers {
+		takerIndexOf[p.Workers[i].ID] = i
+	}
+
+	holders, current = slices.Repeat([]int{none}, len(c.Locks)), unassigned(len(c.Locks))
+	var ids []uint64
+	for i, slots := range c.Locks {
+		owner, successor := before.Of(i)
+
+		// The first of the workers in the queue has the shard, or is about to get it. One on which
+		// it has failed may only not have left yet.
+		ids = ids[:0]
+		for position, slot := range slots {
+			if w, ok := indexOf[record.WorkerOf(slot)]; ok && !p.Workers[w].Failed.Has(i) {
+				ids = append(ids, p.Workers[w].ID)
+				// A failing worker does not keep a shard that has only just reached it.
+				if _, takes := takerIndexOf[record.WorkerOf(slot)]; position == 0 && (takes || p.Workers[w].Standing != record.Failing || len(slot.Data) > 0) {
+					holders[i] = w
+				}
+			}
+		}
+		ids = append(ids, owner, successor)
+
+		// A shard in the ledger stays with its holder, but its move is not called off. The news could
+		// come too late, and then plan and shard would keep changing places.
+		if w, ok := indexOf[owner]; ok && w != holders[i] && p.Verdict.Ledger.Find(i) != nil {
+			if planned := p.Workers[w]; planned.Standing == record.Good && !planned.Failed.Has(i) {
+				holders[i], ids = none, slices.Insert(ids, 0, owner)
+			}
+		}
+		current.owners[i] = firstWorker(ids, takerIndexOf, none)
+
+		// A move that has begun should continue.
+		ids = slices.Insert(ids, 0, owner)
+		current.successors[i] = firstWorker(ids, takerIndexOf, current.owners[i])
+	}
+	return holders, current
+}
+
+// trials returns for each worker the shard of the trial that it is still in, or none. p may be nil.
+func trials(p *record.Plan, workers []Candidate) []int {
+	tries := slices.Repeat([]int{none}, len(workers))
+	for i, c := range workers {
+		if w := p.Worker(c.ID); c.Trial > 0 && w.Trial == c.Trial && w.Tries >= 0 && w.Tries < len(p.Owners) {
+			tries[i] = w.Tries
+		}
+	}
+	return tries
+}
+
+// firstWorker returns the index of the first candidate that has one other than except, or none.
+func firstWorker(candidates []uint64, indexOf map[uint64]int, except int) int {
+	for _, id := range candidates {
+		if i, ok := indexOf[id]; ok && i != except {
+			return i
+		}
+	}
+	return none
+}
+
+// ShardsLostWith returns the shards that a plan gives a worker, except those that never reached it.
+func ShardsLostWith(id uint64, c record.Content, p *record.Plan) (shards []int) {
+	for index, slots := range c.Locks {
+		stayed := len(slots) > 0 && len(slots[0].Data) > 0 && slots[0].Revision <= p.Revision
+		if owner, _ := p.Of(index); owner == id && !stayed {
+			shards = append(shards, index)
+		}
+	}
+	return shards
+}

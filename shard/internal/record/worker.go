@@ -1,0 +1,119 @@
+package record
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// The limits of a valid record. Package shard exports the same.
+const (
+	MaxCount  = 16384
+	MaxWeight = 1000
+)
+
+// Worker is the first line of a slot in the group of workers. The slot's token is the ID of
+// the worker.
+type Worker struct {
+	Node    string `json:"node"`
+	Client  string `json:"client,omitempty"`
+	Count   int    `json:"count"`
+	Weight  int    `json:"weight"`
+	Leaving bool   `json:"leaving,omitempty"`
+
+	// Stays means that Leaving only keeps a planner of release 0.4.0 from giving the worker shards.
+	Stays bool `json:"stays,omitempty"`
+	// Reports means that the worker sets the fields below, and reads them if it plans.
+	Reports bool `json:"reports,omitempty"`
+	Max     int  `json:"max,omitempty"` // see MaxShards
+	Min     int  `json:"min,omitempty"` // see MinWorkers
+
+	Serves  bool   `json:"serves,omitempty"`  // it has a shard that runs well
+	Handles bool   `json:"handles,omitempty"` // its shards take calls
+	Load    uint32 `json:"load,omitempty"`    // its slowest load in seconds, for release 0.5.0
+	Late    bool   `json:"late,omitempty"`    // a shard has been loading for too long
+	FailureReport
+
+	Unreached []string `json:"unreached,omitempty"` // nodes that it cannot call
+	Isolated  bool     `json:"isolated,omitempty"`  // it can call no node
+
+	Blocked string `json:"blocked,omitempty"` // why the planner gives shards no owner
+
+	// Compares means that the worker sets the fields below, and Recent, Slow and Took, and reads them
+	// if it plans.
+	Compares bool   `json:"compares,omitempty"`
+	Run      uint64 `json:"run,omitempty"`     // its first ID, if it has joined again
+	Resumes  bool   `json:"resumes,omitempty"` // its node has run the set until a session was lost
+	Loads    bool   `json:"loads,omitempty"`   // the functions of the set call Handle or Draining
+	Untried  bool   `json:"untried,omitempty"` // it has loaded no shard yet, and its first load is slow
+	Apart    bool   `json:"apart,omitempty"`   // its plan keeps shards apart
+
+	Absent time.Duration `json:"absent,omitempty"` // before it joined again, since it last had a plan
+}
+
+// FailureReport is what a worker reports of its health.
+type FailureReport struct {
+	Failing bool   `json:"failing,omitempty"`
+	Trial   int    `json:"trial,omitempty"`  // the number of the trial that it asks for
+	Failed  Bitmap `json:"failed,omitempty"` // shards that avoid it
+	Error   string `json:"error,omitempty"`  // the last one
+	Hung    bool   `json:"hung,omitempty"`   // that was a shard that has not loaded in time
+	Worked  bool   `json:"worked,omitempty"` // it is failing, but has run a shard well before
+
+	Blamed Bitmap                `json:"blamed,omitempty"` // shards whose failures make it ask for a trial
+	Recent []FailedAttempt       `json:"recent,omitempty"` // the last ones among Failed
+	Slow   Bitmap                `json:"slow,omitempty"`   // shards whose load is slow
+	Took   map[int]time.Duration `json:"took,omitempty"`   // to load the shards that are slow elsewhere
+}
+
+// FailedAttempt is the last failure of a shard on a worker.
+type FailedAttempt struct {
+	Index  int           `json:"index"`
+	Began  Instant       `json:"began"`
+	Lasted time.Duration `json:"lasted,omitempty"` // since then; 0 if it has not loaded
+}
+
+// NeedsAttention reports whether the slot of a worker may make the status of its set show a problem.
+// It does not decode the record, since each status of a node looks at all workers.
+func NeedsAttention(s *state.Slot) bool {
+	line, _, _ := bytes.Cut(s.Data, []byte("\n"))
+	return slices.ContainsFunc([]string{`"error":`, `"late":`, `"unreached":`, `"blocked":`, `"apart":`}, func(field string) bool {
+		return bytes.Contains(line, []byte(field))
+	})
+}
+
+// Encode returns a record as one line of JSON.
+func Encode[T Worker | Plan | Owner](r T) []byte {
+	data, _ := json.Marshal(r) // these types cannot fail
+	return data
+}
+
+// EncodeWorker returns the data of a worker's slot. p may be nil.
+func EncodeWorker(w Worker, p *Plan) []byte {
+	if p == nil {
+		return Encode(w)
+	}
+	return slices.Concat(Encode(w), []byte("\n"), Encode(*p))
+}
+
+// DecodeWorker returns the record of a slot in the group, or the zero record if it is invalid.
+func DecodeWorker(s *state.Slot) Worker {
+	line, _, _ := bytes.Cut(s.Data, []byte("\n"))
+
+	var w Worker
+	if json.Unmarshal(line, &w) != nil || w.Count < 1 || w.Count > MaxCount || w.Weight < 1 || w.Weight > MaxWeight {
+		return Worker{}
+	}
+
+	w.Leaving = w.Leaving && !w.Stays || s.Revoked
+	w.Max = min(max(w.Max, 0), MaxCount)
+	w.Trial = min(max(w.Trial, 0), math.MaxInt32/2)
+	maps.DeleteFunc(w.Took, func(index int, _ time.Duration) bool { return index < 0 || index >= w.Count })
+	w.Recent = slices.DeleteFunc(w.Recent, func(a FailedAttempt) bool { return a.Index < 0 || a.Index >= w.Count })
+	return w
+}

@@ -1,0 +1,283 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/shard/internal/record"
+)
+
+const (
+	// A shard is a suspect after suspectDeaths of its owners on different nodes, or after loneDeaths
+	// on one. It is accused after provenDeaths as the only suspect, and quarantined if it then
+	// stands out from other deaths: see standsOut.
+	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
+
+	// A shard is cleared when it has run twice as long as it took to fail, and at least minClearing.
+	// A suspect waits for its turn only if that is at most maxTurn.
+	minClearing, maxTurn = 5 * time.Second, time.Minute
+
+	// failingTime is how long a shard must keep failing after another has started well. A shard that
+	// fails alone also keeps its deaths for at least that long.
+	failingTime = 30 * time.Second
+	// startSlack is how far apart two shards may start and still be compared.
+	startSlack = 2 * time.Second
+	// holdTime is how long no shard moves after a failure that may be shared.
+	holdTime = 5 * time.Minute
+
+	// The pause of a shard in quarantine. After deaths it grows fourfold from minDeathPause. Errors
+	// harm no other shard, so after those it is a tenth of the time in quarantine.
+	minDeathPause, minErrorPause, maxQuarantinePause = 15 * time.Second, time.Minute, time.Hour
+
+	// A ledger has at most so many open deaths, as many closed ones, and so many shards with errors.
+	MaxDeaths, maxTroubles = 32, 32
+)
+
+// shardJudge is the state of JudgeShards. It changes its own copy of the ledger.
+type shardJudge struct {
+	SetFacts
+	failed  record.Bitmap  // on any worker
+	started record.Instant // the latest start of a shard that runs well; 0 for none
+	oneNode bool           // has all workers, and has had all deaths
+}
+
+// JudgeShards returns the verdict on the shards of a set, with the next ledger. It does not modify f.
+func JudgeShards(f SetFacts) ShardVerdict {
+	j := &shardJudge{SetFacts: f}
+	j.Ledger = record.Ledger{Deaths: slices.Clone(f.Ledger.Deaths), Troubles: slices.Clone(f.Ledger.Troubles)}
+	for i, d := range j.Ledger.Deaths {
+		j.Ledger.Deaths[i].Shards = slices.Clone(d.Shards)
+	}
+
+	nodes := make(map[string]bool)
+	for _, w := range f.Workers {
+		nodes[w.Node], j.failed = true, j.failed.Union(w.Failed)
+	}
+	for _, l := range f.Losses {
+		nodes[l.Node] = true
+	}
+	for _, d := range j.Ledger.OpenDeaths() {
+		nodes[d.Node] = true
+	}
+	j.oneNode = len(nodes) == 1
+
+	j.skipOutage()
+	j.countDeaths()
+	j.countErrors()
+	j.clearShards()
+	j.beginTrial()
+	return j.verdict()
+}
+
+// open returns the trouble of a shard, which it adds if there is none.
+func (j *shardJudge) open(index int, began record.Instant) *record.Trouble {
+	if j.Ledger.Find(index) == nil {
+		j.Ledger.Troubles = append(j.Ledger.Troubles, record.Trouble{Index: index, Began: began})
+	}
+	return j.Ledger.Find(index)
+}
+
+// countErrors adds the failures that the workers report. It sees each of them several times.
+func (j *shardJudge) countErrors() {
+	for _, w := range j.Workers {
+		for _, a := range w.Recent {
+			if j.Ledger.Find(a.Index) == nil && len(j.Ledger.Troubles) >= maxTroubles {
+				continue
+			}
+
+			t := j.open(a.Index, a.Began)
+			t.Lasted = max(t.Lasted, a.Lasted)
+			if len(t.Runs) < 2 && !slices.Contains(t.Runs, w.Run) {
+				t.Runs = append(slices.Clip(t.Runs), w.Run)
+			}
+		}
+	}
+
+	j.compare()
+	for _, w := range j.Workers {
+		for _, a := range w.Recent {
+			if t := j.Ledger.Find(a.Index); t != nil && a.Began > t.Last {
+				j.strike(t, a, w)
+			}
+		}
+	}
+}
+
+// compare notes the shards that fail while others start well. If none starts, it is enough that the
+// others run, and that no second shard has begun to fail at about the same time.
+func (j *shardJudge) compare() {
+	for index, s := range j.Shards {
+		if s.Since > j.started && j.hasRun(index, startSlack) && !j.failed.Has(index) && j.Ledger.Find(index) == nil {
+			j.started = s.Since
+		}
+	}
+
+	for i := range j.Ledger.Troubles {
+		t := &j.Ledger.Troubles[i]
+		coincides := func(other record.Trouble) bool {
+			return other.Index != t.Index && max(other.Began.Since(t.Began), t.Began.Since(other.Began)) < 2*holdTime
+		}
+
+		if j.othersStart(*t) || j.started > 0 && !slices.ContainsFunc(j.Ledger.Troubles, coincides) {
+			t.Compared = cmp.Or(t.Compared, j.Now)
+		} else {
+			t.Compared, t.Strikes = 0, 0
+		}
+	}
+}
+
+// othersStart reports whether another shard has started well since one has begun to fail.
+func (j *shardJudge) othersStart(t record.Trouble) bool {
+	return j.started > 0 && j.started.Add(startSlack) >= t.Began
+}
+
+// strike counts a failure against a shard, unless the worker or a shared fault may have caused it.
+func (j *shardJudge) strike(t *record.Trouble, a record.FailedAttempt, w record.Worker) {
+	if t.IsQuarantined() {
+		if t.Quarantine.Trial == 0 || a.Began.Add(startSlack) < t.Quarantine.Trial {
+			return
+		}
+	} else {
+		shared := len(j.Ledger.Troubles) >= maxTroubles || 2*len(j.Ledger.Troubles) > len(j.Shards)
+		if shared || !j.isCredible(w) || t.Compared == 0 {
+			return
+		}
+
+		t.Last = a.Began
+		t.Strikes++
+		if t.Strikes < maxStrikes || a.Began.Since(t.Compared) < failingTime || len(t.Runs) < min(2, len(j.Workers)) {
+			return
+		}
+	}
+
+	cause := fmt.Sprintf("its function keeps failing, last on %s", w.Node)
+	if text, ok := strings.CutPrefix(w.Error, FailurePrefix(t.Index)); ok {
+		cause += ": " + text
+	}
+	pause := min(max(j.Now.Since(t.Began)/10, minErrorPause), maxQuarantinePause)
+	newest := cmp.Or(t.Quarantine.Newest, j.newestWorker())
+	t.Last, t.Quarantine = a.Began, record.Quarantine{Cause: cause, Revision: j.Revision, Due: j.Now.Add(pause), Newest: newest}
+}
+
+// newestWorker returns the Run of the last one to join among the workers that can try a shard, or 0.
+func (j *shardJudge) newestWorker() (run uint64) {
+	for _, vacant := range j.Vacant {
+		run = max(run, vacant)
+	}
+	return run
+}
+
+// isCredible reports whether a failure on w says something about the shard. A worker is failing as
+// soon as its only shard fails, so it also counts if it has worked and the good workers are full.
+func (j *shardJudge) isCredible(w record.Worker) bool {
+	return !w.Failing || w.Worked && len(j.Vacant) == 0
+}
+
+// mayBeShared reports whether the failure of a shard may mean that none can start: it has failed on
+// two workers, or a second one has yet to try it.
+func (j *shardJudge) mayBeShared(t record.Trouble) bool {
+	pending := slices.ContainsFunc(j.Vacant, func(run uint64) bool { return !slices.Contains(t.Runs, run) })
+	return (len(t.Runs) > 1 || pending) && !j.othersStart(t) && !j.hasRun(t.Index, 2*t.Lasted)
+}
+
+// hasRun reports whether a shard has loaded, and has had its owner for d.
+func (j *shardJudge) hasRun(index int, d time.Duration) bool {
+	return j.Shards[index].Loaded && j.Now.Since(j.Shards[index].Since) >= d
+}
+
+// clearShards forgets the failures and deaths of the shards that run well.
+//
+// A shard that fails cannot show that. If others fail too, as without a database, its error clears it
+// of deaths. Alone, it may kill in its next attempt, and keeps them as long as it would have to run.
+func (j *shardJudge) clearShards() {
+	var cleared record.Bitmap
+	severalFail := len(slices.Collect(j.failed.All())) > 1
+	for index, s := range j.Shards {
+		r := j.deathsOf(index)
+		survived := s.Since > 0 && j.Now.Since(s.Since) >= r.clearing
+		onlyFails := j.failed.Has(index) && (severalFail || j.Now.Since(r.last.At) >= max(r.clearing, failingTime))
+		if r.deaths > 0 && (survived || onlyFails || j.Ledger.IsQuarantined(index)) {
+			cleared = cleared.With(index)
+		}
+	}
+	for i, d := range j.Ledger.Deaths {
+		if !d.Shards.Remove(cleared) {
+			j.Ledger.Deaths[i] = record.Death{Run: d.Run, Node: d.Node, At: d.At}
+		}
+	}
+	j.forgetDeaths()
+
+	var recovered *record.Quarantine
+	j.Ledger.Troubles = slices.DeleteFunc(j.Ledger.Troubles, func(t record.Trouble) bool {
+		runs := j.hasRun(t.Index, max(2*t.Lasted, minClearing))
+		if runs && t.IsQuarantined() {
+			recovered = &t.Quarantine
+		}
+		return runs
+	})
+
+	for i, t := range j.Ledger.Troubles { // the others may have had the same cause
+		if q := &j.Ledger.Troubles[i].Quarantine; recovered != nil && t.IsQuarantined() && q.Kills == 0 && q.Trial == 0 {
+			q.Due, q.Trial, q.On, q.Together = min(q.Due, j.Now), j.Now, recovered.On, true
+		}
+	}
+}
+
+// beginTrial tries the shard in quarantine that has been due longest, unless another has its turn.
+// A worker that has joined may have a fix, so it tries each shard that has killed none.
+func (j *shardJudge) beginTrial() {
+	var next *record.Quarantine
+	busy, newest := false, j.newestWorker()
+	for i, t := range j.Ledger.Troubles {
+		q := &j.Ledger.Troubles[i].Quarantine
+		if j.Retries[t.Index] > q.Revision {
+			q.Due = min(q.Due, j.Now)
+		}
+		if t.IsQuarantined() && q.Kills == 0 && q.Trial == 0 && newest > q.Newest {
+			q.Due, q.Newest, q.On = min(q.Due, j.Now), newest, newest
+		}
+
+		busy = busy || q.Trial > 0 && j.Now.Since(q.Trial) < maxTurn
+		if t.IsQuarantined() && q.Trial == 0 && q.Due <= j.Now && (next == nil || q.Due < next.Due) {
+			next = q
+		}
+	}
+
+	if next != nil && !busy {
+		next.Trial = j.Now
+	}
+}
+
+func (j *shardJudge) verdict() (v ShardVerdict) {
+	v.Ledger.Deaths = append(v.Ledger.Deaths, j.Ledger.Deaths...) // nil if it is empty
+	v.Ledger.Troubles = append(v.Ledger.Troubles, j.Ledger.Troubles...)
+
+	// The suspects of a death are divided among the workers, so each further death leaves fewer.
+	parts := max(len(j.Workers), 2)
+	for index := range j.Shards {
+		if r := j.deathsOf(index); r.suspect {
+			limit := max((r.last.Suspects+parts-1)/parts, 1)
+			v.Suspects = append(v.Suspects, Suspect{Index: index, Limit: limit, Waits: r.clearing <= maxTurn, Avoid: r.nodes})
+		}
+	}
+	slices.SortStableFunc(v.Suspects, func(a, b Suspect) int { return b.Limit - a.Limit })
+
+	for _, t := range j.Ledger.Troubles {
+		switch {
+		case t.Quarantine.Trial > 0:
+			s := Suspect{Index: t.Index, Limit: 1, Waits: true, Trial: true, On: t.Quarantine.On}
+			if t.Quarantine.Together {
+				s.Limit = maxTroubles
+			}
+			v.Suspects = append(v.Suspects, s)
+		case t.IsQuarantined():
+			v.Withheld = v.Withheld.With(t.Index)
+		case j.mayBeShared(t):
+			v.Hold = v.Hold || j.Now.Since(t.Began) < holdTime || len(j.Ledger.Troubles) >= maxTroubles
+		}
+	}
+	return v
+}
