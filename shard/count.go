@@ -64,11 +64,11 @@ func (s *Set) displaces(workers []*state.Slot) bool {
 
 // checkCount stops this worker if no shard runs, and another waits with the count of the journals.
 func (m *localMember) checkCount() {
-	if m.isLeaving() || slices.ContainsFunc(m.members, func(w record.Member) bool { return w.Serves }) {
+	if m.isLeaving() || slices.ContainsFunc(m.view.Members(), func(w record.Member) bool { return w.Serves }) {
 		return
 	}
 
-	for _, w := range m.members {
+	for _, w := range m.view.Members() {
 		if w.Count != 0 && w.Count != m.set.count && w.Count == m.set.journalCount() {
 			m.yielded = &CountError{Count: m.set.count, Actual: w.Count, Node: w.Node}
 			m.stop()

@@ -131,6 +131,13 @@ func (m *Manager) promisedBytes(machine *state.Machine, group state.Queue) (size
 	return size
 }
 
+// quota is the state of a localMember that concerns the quota of locks.
+type quota struct {
+	tight    bool      // see checkQuota
+	tightEnd time.Time // it stays so until then
+	due      time.Time // of watchQuota
+}
+
 // checkQuota makes this worker leave the queues in which it is the successor when the quota is
 // almost used up: sessions and the owners of shards need it more. It returns after a random pause,
 // so that the workers do not overrun the quota together, and only if all its slots have room.
@@ -138,26 +145,24 @@ func (m *localMember) checkQuota(u state.Usage) {
 	free := u.OtherQuota - u.Other
 	slot := state.QueueBytes(0, 1, len(m.set.manager.queues.Name())+idBytes) - state.QueueBytes(0, 0, 0)
 
-	switch {
-	case !m.tight && free < reserve(u)/2:
-		m.tight, m.tightEnd = true, time.Now().Add(retry.Jitter(tightPause))
+	switch q := &m.quota; {
+	case !q.tight && free < reserve(u)/2:
+		q.tight, q.tightEnd = true, time.Now().Add(retry.Jitter(tightPause))
 		m.markParts()
-	case m.tight && time.Now().After(m.tightEnd) && free >= reserve(u)+int64(len(m.parts)-m.owned)*slot:
-		m.tight = false
+	case q.tight && time.Now().After(q.tightEnd) && free >= reserve(u)+int64(len(m.parts)-m.owned)*slot:
+		q.tight = false
 		m.markParts()
 	}
 }
 
 // watchQuota calls checkQuota from time to time.
-func (m *localMember) watchQuota() {
-	if !m.due(m.quotaChecked.Add(quotaCheck)) {
-		return
+func (m *localMember) watchQuota() (wake time.Time) {
+	if passed(m.quota.due) {
+		var usage state.Usage
+		if m.replica.View(func(machine *state.Machine) { usage = machine.UsageFor(m.set.client) }) == nil {
+			m.checkQuota(usage)
+		}
+		m.quota.due = time.Now().Add(quotaCheck)
 	}
-
-	var usage state.Usage
-	if m.replica.View(func(machine *state.Machine) { usage = machine.UsageFor(m.set.client) }) == nil {
-		m.checkQuota(usage)
-	}
-	m.quotaChecked = time.Now()
-	m.due(m.quotaChecked.Add(quotaCheck))
+	return m.quota.due
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/shard/internal/record"
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
@@ -29,6 +30,10 @@ const (
 
 // loads is the state of a localMember that limits how many shards load at a time.
 type loads struct {
+	set  *Set
+	node *nodeLoads
+	past *past
+
 	turns   int   // parts that count towards the limit
 	waiting []int // parts that hold their lock, and wait for a turn
 	fast    int   // loads in a row
@@ -111,77 +116,84 @@ func (n *nodeLoads) need(a address) {
 // slowAfter returns when a load is reported.
 func (s *Set) slowAfter() time.Duration { return cmp.Or(s.loadTimeout, rules.SlowLoad) }
 
-// finishesLoads reports whether the functions of the set are known to call Handle or Draining.
-func (m *localMember) finishesLoads() bool {
-	return m.set.loadTimeout > 0 || m.set.maxLoads > 0 || m.past.loaded.Load()
+// areSignaled reports whether the functions of the set are known to call Handle or Draining.
+func (l *loads) areSignaled() bool {
+	return l.set.loadTimeout > 0 || l.set.maxLoads > 0 || l.past.loaded.Load()
 }
 
-func (m *localMember) mayLoad() bool {
-	l := &m.loads
-	if m.set.maxLoads > 0 {
-		return l.turns < m.set.maxLoads
+// learnFrom notes whether the function of any of these workers has called Handle or Draining.
+func (l *loads) learnFrom(workers []record.Member) {
+	if slices.ContainsFunc(workers, func(w record.Member) bool { return w.Count == l.set.count && (w.Loads || w.Handles) }) {
+		l.past.loaded.Store(true)
+	}
+}
+
+// hasRoom reports whether another shard may load now.
+func (l *loads) hasRoom() bool {
+	if l.set.maxLoads > 0 {
+		return l.turns < l.set.maxLoads
 	}
 
-	limited := m.server.loads.haveFailed() && (m.finishesLoads() || l.patience > 0)
+	limited := l.node.haveFailed() && (l.areSignaled() || l.patience > 0)
 	return !limited || l.turns < defaultLoads+2*l.fast
 }
 
 // awaitTurn reports whether a shard must wait before it loads. If so, startWaiting steps it again.
-func (m *localMember) awaitTurn(p *part) bool {
-	if a := (address{m.set.count, p.index}); m.mayLoad() || !m.server.loads.wait(a, p.wake) {
-		m.server.loads.forget(a)
+func (l *loads) awaitTurn(p *part) bool {
+	if a := (address{l.set.count, p.index}); l.hasRoom() || !l.node.wait(a, p.wake) {
+		l.node.forget(a)
 		return false
 	}
 
 	if !p.waiting {
-		p.waiting, m.loads.waiting = true, append(m.loads.waiting, p.index)
+		p.waiting, l.waiting = true, append(l.waiting, p.index)
 	}
 	return true
 }
 
-func (m *localMember) endTurn(p *part) {
+func (l *loads) endTurn(p *part) {
 	if p.hasTurn {
 		p.hasTurn = false
-		m.loads.turns--
+		l.turns--
 	}
 }
 
-func (m *localMember) finishLoad(p *part) {
-	m.endTurn(p)
+func (l *loads) finish(p *part) {
+	l.endTurn(p)
 	if p.shard.signaled.Load() {
-		m.past.loaded.Store(true)
+		l.past.loaded.Store(true)
 	}
 
 	if time.Since(p.started) <= fastLoad {
-		m.loads.fast = min(m.loads.fast+1, MaxCount)
+		l.fast = min(l.fast+1, MaxCount)
 	} else {
-		m.loads.fast = 0
+		l.fast = 0
 	}
 }
 
-func (m *localMember) failLoad(p *part) {
-	m.endTurn(p)
-	m.server.loads.fail(p.index)
-	m.loads.fast = 0
+func (l *loads) fail(p *part) {
+	l.endTurn(p)
+	l.node.fail(p.index)
+	l.fast = 0
 	if took := time.Since(p.started); took <= maxFailedLoad {
-		m.loads.patience = 2 * took
+		l.patience = 2 * took
 	}
 }
 
 // startWaiting starts the shards whose turn has come.
-func (m *localMember) startWaiting() {
-	l, g := &m.loads, &m.progress
+func (m *localMember) startWaiting() (wake time.Time) {
+	l := &m.loads
 	if l.patience > 0 && len(l.waiting) > 0 {
-		outlasted := len(g.loading) > 0 && m.due(g.loading[0].since.Add(l.patience))
-		for _, p := range g.late {
-			outlasted = outlasted || m.due(p.started.Add(l.patience))
-		}
-		if outlasted {
+		switch began, ok := m.progress.oldestLoad(); {
+		case !ok:
+		case passed(began.Add(l.patience)):
 			l.patience = 0
+		default:
+			wake = began.Add(l.patience)
 		}
 	}
 
-	for len(l.waiting) > 0 && m.mayLoad() {
+	for len(l.waiting) > 0 && l.hasRoom() {
 		p := m.parts[l.waiting[0]]
 		if l.waiting = l.waiting[1:]; p != nil {
 			p.waiting = false
@@ -189,4 +201,5 @@ func (m *localMember) startWaiting() {
 			m.mailbox.signal() // for checkProgress
 		}
 	}
+	return wake
 }

@@ -47,7 +47,7 @@ type part struct {
 	moving   *time.Timer // not nil while the part counts towards MaxMoves
 	moveEnd  time.Time   // when it does not count any more
 	waiting  bool        // it is in loads.waiting
-	deferred bool        // it is in localMember.deferred
+	deferred bool        // it is in moves.deferred
 
 	failures int
 	refused  bool      // its last command has failed
@@ -101,7 +101,7 @@ func (m *localMember) step(index int) {
 	if !ok {
 		return // the session ends, too
 	}
-	m.checkMove(p, lock)
+	m.moves.check(p, lock)
 	m.checkQuota(lock.usage)
 
 	switch {
@@ -116,7 +116,7 @@ func (m *localMember) step(index int) {
 
 // isPlanned reports whether this worker belongs into the queue of a shard.
 func (m *localMember) isPlanned(index int) bool {
-	owner, successor := m.plan.Of(index)
+	owner, successor := m.view.Plan().Of(index)
 	return !m.isLeaving() && (owner == m.id || successor == m.id)
 }
 
@@ -163,8 +163,9 @@ func (m *localMember) collect(p *part) bool {
 	if time.Since(p.started) >= maxFailurePause {
 		p.failures = 0
 	}
-	if p.failed && m.plan.Ledger.IsQuarantined(p.index) { // a trial is one attempt
-		p.failures, m.planner.record = max(p.failures, trialFailures), record.Worker{}
+	if p.failed && m.view.Plan().Ledger.IsQuarantined(p.index) { // a trial is one attempt
+		p.failures = max(p.failures, trialFailures)
+		m.writer.rewrite()
 	}
 	if p.failed {
 		p.pause()
@@ -186,7 +187,7 @@ func (p *part) pause() {
 // viewLock reads the queue of a shard, together with the plan of the same revision.
 func (m *localMember) viewLock(p *part) (v lockView, ok bool) {
 	for {
-		owner, successor := m.plan.Of(p.index)
+		owner, successor := m.view.Plan().Of(p.index)
 		current := false
 		err := m.replica.View(func(machine *state.Machine) {
 			group, _ := machine.Queue(statepb.QueueName_GROUP, m.set.group)
@@ -215,7 +216,7 @@ func (m *localMember) viewLock(p *part) (v lockView, ok bool) {
 
 // stepAbsent is the step of a worker that is not in the queue.
 func (m *localMember) stepAbsent(p *part, lock lockView) {
-	owner, _ := m.plan.Of(p.index)
+	owner, _ := m.view.Plan().Of(p.index)
 	givenUp := lock.length == 0 && p.changed.Load()
 
 	switch {
@@ -226,7 +227,7 @@ func (m *localMember) stepAbsent(p *part, lock lockView) {
 	case time.Now().Before(p.pauseEnd) && !m.isTrial(p):
 	case m.isRunning(p.index): // the function of an earlier session has not returned
 	case m.declines(p, lock.length == 0):
-	case owner == m.id || lock.owner != none || givenUp || m.impatient:
+	case owner == m.id || lock.owner != none || givenUp || m.patience.over:
 		m.enter(p)
 	}
 }
@@ -234,13 +235,13 @@ func (m *localMember) stepAbsent(p *part, lock lockView) {
 // isTrial reports whether a shard that has failed here is the one of the trial that this worker asks
 // for. The worker's pause has then taken the place of the shard's.
 func (m *localMember) isTrial(p *part) bool {
-	entry := m.plan.Worker(m.id)
+	entry := m.view.Plan().Worker(m.id)
 	return !p.refused && entry.Trial > 0 && entry.Trial == m.progress.verdict.Report.Trial && entry.Tries == p.index
 }
 
 // stepQueued is the step of a worker that has a slot and has not started the function.
 func (m *localMember) stepQueued(p *part, lock lockView) {
-	owner, successor := m.plan.Of(p.index)
+	owner, successor := m.view.Plan().Of(p.index)
 
 	holds := lock.self == 0 || owner == m.id && mutation.Bug(mutation.ShardTrustPlan)
 	inTheWay := lock.owner > lock.self && (lock.self > 0 || lock.owner == 1)
@@ -252,7 +253,7 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 	case m.declines(p, holds):
 		m.leave(p)
 	case holds:
-		if !m.awaitTurn(p) {
+		if !m.loads.awaitTurn(p) {
 			m.own(p, lock)
 		}
 	case replaced:
@@ -263,14 +264,14 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 // declines reports whether this worker stays out of a shard's queue, whatever the plan says. first
 // is whether it would get the shard at once.
 func (m *localMember) declines(p *part, first bool) bool {
-	owner, _ := m.plan.Of(p.index)
+	owner, _ := m.view.Plan().Of(p.index)
 	switch {
-	case m.isDrained() || m.refusesOnProbation(p.index, first) || owner != m.id && m.plan.Apart.Has(p.index):
+	case m.view.IsDrained() || m.refusesOnProbation(p.index, first) || owner != m.id && m.view.Plan().Apart.Has(p.index):
 		return true
 	case first || owner == m.id:
 		return m.isFull()
 	}
-	return m.tight
+	return m.quota.tight
 }
 
 // isFull reports whether this worker has as many shards as it may.
@@ -287,12 +288,11 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 			m.drain(p, lock)
 		}
 	case lock.owner != 1: // the planned owner is not next
-	case m.moving < m.maxMoves():
-		m.beginMove(p)
+	case m.mayMove():
+		m.moves.begin(p, m.set.drainTimeout+m.set.slowAfter()) // to drain here, and to load there
 		m.drain(p, lock)
-	case !p.deferred:
-		p.deferred = true
-		m.deferred = append(m.deferred, p.index)
+	default:
+		m.moves.postpone(p)
 	}
 
 	if !p.draining && !p.announced && !p.loaded.IsZero() {
@@ -302,7 +302,7 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 }
 
 // annotate writes the data of a shard's slot in the background, after the write before. See
-// checkMove for the effect of a failure.
+// moves.check for the effect of a failure.
 func (m *localMember) annotate(p *part, r record.Owner) {
 	slot, before := p.slot, p.annotating
 	p.annotating = m.background(func() {}, func() (*queue.Slot, error) {
@@ -362,7 +362,7 @@ func (m *localMember) own(p *part, lock lockView) {
 		parent = m.worker.ctx
 	}
 
-	m.endMove(p) // the shard may have come back
+	m.moves.end(p) // the shard may have come back
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
 	p.started, p.since, p.hasTurn = time.Now(), record.Instant(max(lock.time, m.agreedTime())), true
@@ -385,9 +385,9 @@ func (m *localMember) disown(p *part) {
 		m.markParts()
 	}
 	m.owned--
-	m.endTurn(p)
+	m.loads.endTurn(p)
 	delete(m.progress.late, p.index)
-	m.endProgress(p)
+	m.progress.end(p)
 
 	m.server.owned.Add(-1)
 	if p.draining {
@@ -432,33 +432,8 @@ func (m *localMember) drain(p *part, lock lockView) {
 	})
 }
 
-// beginMove counts a part towards MaxMoves.
-func (m *localMember) beginMove(p *part) {
-	m.endMove(p)
-
-	limit := m.set.drainTimeout + m.set.slowAfter() // to drain here, and to load there
-	p.moveEnd, p.moving = time.Now().Add(limit), time.AfterFunc(limit, p.wake)
-	m.moving++
-}
-
-// checkMove ends a move when the next owner has started, or when that takes too long.
-func (m *localMember) checkMove(p *part, lock lockView) {
-	arrived := p.shard == nil && (lock.owner != 0 || lock.holderStarted)
-	if arrived || !time.Now().Before(p.moveEnd) {
-		m.endMove(p)
-	}
-}
-
-func (m *localMember) endMove(p *part) {
-	if p.moving != nil {
-		p.moving.Stop()
-		p.moving = nil
-		m.moving--
-	}
-}
-
 func (m *localMember) removePart(p *part) {
-	m.endMove(p)
+	m.moves.end(p)
 	p.unlisten()
 	delete(m.parts, p.index)
 }

@@ -1,169 +1,92 @@
 package shard
 
 import (
-	"fmt"
-	"reflect"
-	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/shard/internal/plan"
 	"github.com/kith-go/kith/shard/internal/record"
-	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-const (
-	// settleTime is how long the planner waits after a worker has joined, so that workers that start
-	// together cause one rebalance.
-	settleTime = 300 * time.Millisecond
+// zoneCheckInterval is how often the planner looks whether the zones of the workers have changed.
+const zoneCheckInterval = 2 * time.Second
 
-	// The least time between two plans for the same workers, and for each shard on top.
-	replanPause, replanPausePerShard = 50 * time.Millisecond, 30 * time.Microsecond
+// planner is the state of a localMember that it needs once it is the oldest worker. Package plan
+// decides; this file collects the facts.
+type planner struct {
+	plan.Planner
+	zonesDue time.Time // see watchZones
 
-	// resumeTime is how long a set that was interrupted waits for its MinWorkers.
-	resumeTime = 5 * time.Second
+	refusal    string    // why the cluster has refused the plan
+	refusalEnd time.Time // it makes no plan before
+}
 
-	// deathReview is how often the planner looks at the shards of workers that have died.
-	deathReview = 10 * time.Second
+// nextPlan returns the plan that this worker's slot should have now, nil for none.
+func (m *localMember) nextPlan() (p *record.Plan, wake time.Time) {
+	if !m.view.IsPlanner() {
+		return m.writer.plan, time.Time{}
+	}
+	if !passed(m.planner.refusalEnd) {
+		return m.writer.plan, m.planner.refusalEnd
+	}
+	if until, ok := m.planner.Rests(m.view, time.Now()); ok {
+		return m.writer.plan, until
+	}
+	m.planner.refusal = ""
+	defer func() { wake = plan.Earliest(wake, m.checkProgress()) }()
 
-	// manySets is how many sets a node must run for its small ones to be spread, even by moves.
-	manySets = 4
-)
-
-// nextPlan returns the plan that should be in the slot now, and whether it stays so until the
-// members change. It returns the current plan as long as that has the right workers, and nothing
-// has changed about them.
-func (m *localMember) nextPlan() (p *record.Plan, settled bool) {
-	planned := m.plan.WorkerIDs()
-	workers, complete := m.eligible(planned)
-
-	all := m.candidates(workers)
-	kept := slices.DeleteFunc(slices.Clone(all), func(c plan.Candidate) bool { return !planned[c.ID] })
-	first := slices.IndexFunc(workers, func(w record.Member) bool { return !planned[w.ID] })
-	joins := first >= 0 && m.overdue(workers[first].Seen.Add(settleTime), late.RoundTrip)
-	pause := replanPause + time.Duration(m.set.count)*replanPausePerShard
-
-	changed := true
-	switch {
-	case len(workers) == 0:
-		return m.plan, true
-	case len(kept) == 0 && m.awaitsWorkers(workers):
-		return m.plan, false
-	case joins || len(kept) < len(planned): // or a worker has gone
-	case slices.EqualFunc(kept, m.planner.basis, plan.Candidate.Equal):
-		if changed = false; !m.ledgerIsDue() {
-			return m.plan, complete && first < 0
-		}
-	case !m.due(m.planner.made.Add(pause)):
-		return m.plan, false
+	facts := plan.Facts{
+		Leaving: m.isLeaving(),
+		Last:    m.lastPlan(),
+		Zones:   m.set.manager.zonesOf(m.view.Members()),
+		Flaps:   m.flaps,
+		Delay:   m.set.manager.late.Allow(0, 1),
+	}
+	decision := m.planner.Decide(m.view, facts, time.Now())
+	if !decision.Due {
+		return m.view.Plan(), decision.Wake
 	}
 
-	c, err := m.set.read()
-	if err != nil || !slices.EqualFunc(c.Workers, m.members, func(s *state.Slot, w record.Member) bool { return s.Token == w.ID }) {
-		return m.plan, false // the session ends, or a signal follows
+	content, err := m.set.read()
+	if err != nil {
+		return m.view.Plan(), decision.Wake // the session ends, too
 	}
-
-	before := m.lastPlan()
-	set := m.setFacts(c, before)
 	m.review()
-	verdict := rules.JudgeShards(*set)
-	m.planner.made = time.Now()
-	if !changed && reflect.DeepEqual(verdict, m.planner.verdict) {
-		return m.plan, complete && first < 0
+	input := plan.Input{
+		Content:       content,
+		Set:           m.set.name,
+		Self:          m.record(),
+		Left:          m.left,
+		Retries:       m.readRetries(facts.Last),
+		FinishesLoads: m.loads.areSignaled(),
+		RunningSets:   m.set.manager.runningSets(),
 	}
-
-	spread := m.set.count < 2*len(all) && m.set.manager.runningSets() >= manySets
-	p = plan.MakePlan(m.set.name, c, plan.Placement{Workers: all, Verdict: verdict, Spread: spread}, before)
-	for _, smaller := range []record.Ledger{{Deaths: p.Ledger.OpenDeaths(), Troubles: p.Ledger.Troubles}, {}} { // owners matter most
-		if p.Ledger.IsEmpty() || uint64(len(record.EncodeWorker(m.record(), p))) <= c.ValueBytes {
-			break
-		}
-		p.Ledger = smaller
-	}
-
-	m.planner.basis, m.planner.verdict, m.planner.blocked = all, verdict, plan.DescribeUnplaced(p)
-	if p.IsLike(m.plan) {
-		p = m.plan
-	}
-	return p, complete
+	return m.planner.Make(decision, input, time.Now())
 }
 
-// ledgerIsDue reports whether the planner should look at the shards in the ledger again. No signal
-// tells it that one runs well.
-func (m *localMember) ledgerIsDue() bool {
-	v := m.planner.verdict
-	if v.Suspects != nil || v.Ledger.Troubles != nil {
-		return m.due(m.planner.made.Add(reviewInterval + 5*time.Duration(m.set.count)*replanPausePerShard))
+// watchZones tells the planner the zones from time to time. Gossip may bring a zone after the worker has
+// joined, and an edit of the peers list changes it at any time.
+func (m *localMember) watchZones() (wake time.Time) {
+	p := &m.planner
+	if !m.view.IsPlanner() || !p.UsesZones() {
+		return time.Time{}
 	}
-	if v.Ledger.OpenDeaths() != nil {
-		return m.due(m.planner.made.Add(deathReview))
+
+	if passed(p.zonesDue) {
+		p.NoteZones(m.set.manager.zonesOf(m.view.Members()))
+		p.zonesDue = time.Now().Add(zoneCheckInterval)
 	}
-	return v.Ledger.Deaths != nil && m.due(m.planner.made.Add(rules.Memory)) // closed deaths only expire
+	return p.zonesDue
 }
 
-// eligible returns the members that a plan should have now, and whether no others wait for that.
-func (m *localMember) eligible(planned map[uint64]bool) (workers []record.Member, complete bool) {
-	var all []record.Member
-	for _, w := range m.members {
-		if !m.wantsShards(w) || w.ID == m.id && m.isLeaving() {
-			continue
-		}
-
-		all = append(all, w)
-		if planned[w.ID] || m.due(w.Seen.Add(m.flaps.Delay(w.Node, w.Seen))) {
-			workers = append(workers, w)
-		}
+// zonesOf returns the zones of workers by node, "" for one that has none or is not known yet.
+func (m *Manager) zonesOf(workers []record.Member) map[string]string {
+	if m.zone == nil {
+		return nil
 	}
 
-	if !slices.ContainsFunc(workers, func(w record.Member) bool { return m.standingOf(w) == record.Good }) {
-		return all, true // a node that flaps is better than none
-	}
-	return workers, len(workers) == len(all)
-}
-
-// awaitsWorkers reports whether a set that starts has fewer workers than MinWorkers asks for.
-func (m *localMember) awaitsWorkers(workers []record.Member) bool {
-	wanted, present := 0, len(workers)
+	zones := make(map[string]string, len(workers))
 	for _, w := range workers {
-		wanted = max(wanted, w.Min)
+		zones[w.Node], _ = m.zone(w.Node)
 	}
-
-	if last := m.lastPlan(); last != nil {
-		wanted = min(wanted, len(last.WorkerIDs()))
-	}
-	if slices.ContainsFunc(workers, func(w record.Member) bool { return w.Resumes && m.overdue(w.Seen.Add(resumeTime), late.Commit) }) {
-		wanted = 0
-	}
-
-	m.planner.blocked = ""
-	if present < wanted {
-		m.planner.blocked = fmt.Sprintf("the set starts with %s and has %d: start more, or lower MinWorkers (--min-workers)",
-			phrase.Count(wanted, "worker"), present)
-	}
-	return present < wanted
-}
-
-func (m *localMember) candidates(workers []record.Member) (all []plan.Candidate) {
-	for _, w := range workers {
-		c := plan.Candidate{
-			ID:       w.ID,
-			Run:      w.Run,
-			Node:     w.Node,
-			Zone:     m.set.manager.zoneOf(w.Node),
-			Weight:   w.Weight,
-			Limit:    w.Max,
-			Standing: m.standingOf(w),
-			Lends:    m.drained[w.Node],
-			Failed:   w.Failed,
-			Slow:     w.Slow,
-			Took:     w.Took,
-		}
-		if c.Standing == record.Failing {
-			c.Trial, c.Blamed = w.Trial, slices.Clone(w.Blamed).Union(w.Failed) // release 0.6.0 reports only Failed
-		}
-		all = append(all, c)
-	}
-	return all
+	return zones
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/shard/internal/plan"
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
@@ -22,11 +23,6 @@ type probation struct {
 	untried bool      // it has been loading for untriedAfter
 }
 
-// hasProvenPeer reports whether another worker has loaded shards that run well.
-func (m *localMember) hasProvenPeer() bool {
-	return m.anyOther(func(w record.Member) bool { return w.Serves && !w.Failing && (w.Loads || w.Handles) })
-}
-
 func (m *localMember) endProbation() {
 	if m.probation.active {
 		m.markParts()
@@ -34,27 +30,23 @@ func (m *localMember) endProbation() {
 	m.probation = probation{}
 }
 
-// chooseTrial picks one of the shards that the plan gives this worker.
-func (m *localMember) chooseTrial() {
-	b := &m.probation
-	planned := func(index int) bool {
-		owner, _ := m.plan.Of(index)
-		return owner == m.id
-	}
-	if b.active && (b.trial == none || !planned(b.trial)) {
-		m.nextTrial()
+// follow makes the trial one of the shards that a plan, which may be nil, gives the worker with this ID.
+func (b *probation) follow(p *record.Plan, id uint64) {
+	if b.active && (b.trial == none || !p.Gives(id, b.trial)) {
+		b.nextTrial(p, id)
 	}
 }
 
-// nextTrial picks the next of the shards that the plan gives this worker.
-func (m *localMember) nextTrial() {
-	b := &m.probation
+// nextTrial picks the next of those shards.
+func (b *probation) nextTrial(p *record.Plan, id uint64) {
 	from := b.trial + 1
 	b.trial, b.asked = none, time.Now()
+	if p == nil {
+		return
+	}
 
-	for n := range m.set.count {
-		index := (from + n) % m.set.count
-		if owner, _ := m.plan.Of(index); owner == m.id {
+	for n := range p.Owners {
+		if index := (from + n) % len(p.Owners); p.Gives(id, index) {
 			b.trial = index
 			return
 		}
@@ -62,38 +54,49 @@ func (m *localMember) nextTrial() {
 }
 
 // checkProbation follows the other workers and the trial.
-func (m *localMember) checkProbation() {
+func (m *localMember) checkProbation() (wake time.Time) {
 	b, g := &m.probation, &m.progress
-	if active := b.pending && m.hasProvenPeer(); active != b.active {
+	if active := b.pending && m.view.HasProvenPeer(); active != b.active {
 		*b = probation{pending: true, active: active, trial: none}
-		m.chooseTrial()
+		b.follow(m.view.Plan(), m.id)
 		m.markParts()
 	}
 	if !b.active {
-		return
+		return time.Time{}
 	}
 
-	b.untried = len(g.late) > 0 || len(g.loading) > 0 && m.overdue(g.loading[0].since.Add(untriedAfter), loadHops)
-	if m.owned == 0 && b.trial != none && m.overdue(b.asked.Add(m.set.drainTimeout+returnGrace), 2*late.Commit) { // its owner is stuck
-		m.nextTrial()
+	b.untried = len(g.late) > 0
+	if !b.untried && len(g.loading) > 0 {
+		end := m.set.manager.extend(g.loading[0].since.Add(untriedAfter), loadHops)
+		if b.untried = passed(end); !b.untried {
+			wake = end
+		}
+	}
+
+	if m.owned == 0 && b.trial != none {
+		if end := m.set.manager.extend(b.asked.Add(m.set.drainTimeout+returnGrace), 2*late.Commit); !passed(end) {
+			return plan.Earliest(wake, end)
+		}
+		b.nextTrial(m.view.Plan(), m.id) // its owner is stuck
 		m.markParts()
 	}
+	return wake
 }
 
 // refusesOnProbation reports whether the probation keeps this worker out of a shard's queue. first
 // is whether it would get the shard at once.
 func (m *localMember) refusesOnProbation(index int, first bool) bool {
-	if !m.probation.active || m.plan == nil {
+	p := m.view.Plan()
+	if !m.probation.active || p == nil {
 		return false
 	}
 
-	owner, _ := m.plan.Of(index)
-	known := m.plan.Worker(m.id).Standing != record.Good
-	abandoned := first && m.impatient && !m.members[0].Compares // an older planner finds no other owner
+	known := p.Worker(m.id).Standing != record.Good
+	abandoned := first && m.patience.over && !m.view.Oldest().Compares // an older planner finds no other owner
 	switch {
-	case known || abandoned || m.plan.Apart.Has(index):
-		return owner != m.id
-	case m.owned > 0 || m.history.IsFailing() && m.members[0].Reports:
+	case known || abandoned || p.Apart.Has(index):
+		return !p.Gives(m.id, index)
+	case m.owned > 0 || m.history.IsFailing() && m.view.Oldest().Reports:
 		return true
 	}
 	return !first && m.probation.trial != none && m.probation.trial != index

@@ -9,9 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
-	"github.com/kith-go/kith/shard/internal/plan"
 	"github.com/kith-go/kith/shard/internal/record"
-	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // retryTTL is how long the key of a retry waits for a planner.
@@ -63,54 +61,21 @@ func (s *Set) Retry(ctx context.Context, indexes ...int) (retried []int, err err
 	return retried, nil
 }
 
-// setFacts collects what the rules need to judge the shards. before may be nil.
-func (m *localMember) setFacts(c record.Content, before *record.Plan) *rules.SetFacts {
-	f := &rules.SetFacts{Now: record.Instant(c.Time), Revision: c.Revision, Shards: make([]rules.ShardFacts, len(c.Locks)), Retries: make(map[int]uint64)}
-
-	present, reported := make(map[uint64]bool), false
-	for _, w := range m.members {
-		present[w.ID] = true
-		if m.wantsShards(w) {
-			w.Run = w.FirstID()
-			f.Workers, reported = append(f.Workers, w.Worker), reported || w.Recent != nil
-		}
+// readRetries returns the revisions of the calls of Retry for the shards in a plan's ledger, by index. p may
+// be nil.
+func (w *worker) readRetries(p *record.Plan) map[int]uint64 {
+	if p == nil || p.Ledger.Troubles == nil {
+		return nil
 	}
 
-	if before != nil {
-		f.Ledger, f.Planned = before.Ledger, len(before.WorkerIDs())
-		for _, w := range before.Workers {
-			if w.ID != 0 && !present[w.ID] && !m.left[w.ID] {
-				f.Losses = append(f.Losses, rules.Loss{PlanWorker: w, Shards: plan.ShardsLostWith(w.ID, c, before)})
-			}
-		}
-	}
-
-	if !reported && f.Ledger.IsEmpty() { // saves decoding all locks
-		return f
-	}
-
-	running := make(map[uint64]int)
-	for index, slots := range c.Locks {
-		if len(slots) > 0 {
-			f.Shards[index] = m.factsOf(slots[0])
-			if f.Shards[index].Loaded {
-				running[record.WorkerOf(slots[0])]++
-			}
-		}
-	}
-	for _, w := range m.members {
-		if m.wantsShards(w) && m.standingOf(w) == record.Good && (w.Max == 0 || running[w.ID] < w.Max) {
-			f.Vacant = append(f.Vacant, w.FirstID())
-		}
-	}
-
-	m.replica.View(func(machine *state.Machine) {
-		for _, t := range f.Ledger.Troubles {
-			item, _ := machine.Get(m.set.retryKey(t.Index))
-			f.Retries[t.Index] = item.Revision
+	retries := make(map[int]uint64)
+	w.replica.View(func(machine *state.Machine) {
+		for _, t := range p.Ledger.Troubles {
+			item, _ := machine.Get(w.set.retryKey(t.Index))
+			retries[t.Index] = item.Revision
 		}
 	})
-	return f
+	return retries
 }
 
 // addLedger adds the suspects and the shards in quarantine.

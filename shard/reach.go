@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/shard/internal/record"
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
@@ -41,27 +39,26 @@ type prober struct {
 }
 
 // probe begins the next round of checks when it is due.
-func (m *localMember) probe() {
+func (m *localMember) probe() (wake time.Time) {
 	p := &m.prober
 	if p.probing != nil {
 		if !isClosed(p.probing.done) {
-			return
+			return time.Time{}
 		}
-		p.Add(p.targets, p.results, func(node string) bool {
-			return m.anyOther(func(w record.Member) bool { return slices.Contains(w.Unreached, node) })
-		})
+		p.Add(p.targets, p.results, m.view.Peers())
 		p.probing = nil
 	}
 
-	if m.probeTargets == nil || m.isLeaving() {
+	targets := m.view.ProbeTargets()
+	if targets == nil || m.isLeaving() {
 		*p = prober{}
-		return
+		return time.Time{}
 	}
-	if !m.due(p.next) {
-		return
+	if !passed(p.next) {
+		return p.next
 	}
 
-	targets, results := m.probeTargets, make(map[string]bool)
+	results := make(map[string]bool)
 	p.targets, p.results, p.next = targets, results, time.Now().Add(probeInterval)
 	p.probing = m.background(m.mailbox.signal, func() (*queue.Slot, error) {
 		manager := m.set.manager
@@ -70,21 +67,21 @@ func (m *localMember) probe() {
 		}
 		return nil, nil
 	})
+	return time.Time{}
 }
 
-// noteUnreachable takes the nodes that are unreachable according to the latest reports.
-func (m *localMember) noteUnreachable(nodes map[string]bool) {
-	if !maps.Equal(nodes, m.reported) {
-		m.reported, m.reportedAt = nodes, time.Now()
+// settleReports acts on reports that have stayed the same for long enough.
+func (m *localMember) settleReports() (wake time.Time) {
+	since, ok := m.view.PendingReports()
+	if !ok {
+		return time.Time{}
 	}
-}
+	if end := m.set.manager.extend(since.Add(reportsSettle), late.Handshake+late.Commit); !passed(end) {
+		return end
+	}
 
-// settleUnreachable acts on reports that have stayed the same for long enough.
-func (m *localMember) settleUnreachable() {
-	if !maps.Equal(m.unreachable, m.reported) && m.overdue(m.reportedAt.Add(reportsSettle), late.Handshake+late.Commit) {
-		m.unreachable = m.reported
-		m.updateStandings()
-	}
+	m.setView(m.view.WithReports())
+	return time.Time{}
 }
 
 // reach adds to results whether each node can be called, and reports whether any can.

@@ -168,7 +168,7 @@ func (w *worker) serve() error {
 		if err == nil {
 			m.run()
 			w.firstID = cmp.Or(w.firstID, m.id)
-			if m.plan.WorkerIDs()[m.id] {
+			if m.view.Plan().WorkerIDs()[m.id] {
 				w.lastPlanned = time.Now()
 			}
 			backoff.Reset()

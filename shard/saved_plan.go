@@ -23,8 +23,8 @@ const (
 
 // lastPlan returns the newest plan that this worker can find, nil if there is none.
 func (m *localMember) lastPlan() *record.Plan {
-	if m.plan != nil && m.planner.plan.ID() == m.plan.Revision {
-		return m.plan
+	if p := m.view.Plan(); p != nil && p.ID() == m.writer.plan.ID() {
+		return p
 	}
 
 	last := m.remembered
@@ -34,21 +34,21 @@ func (m *localMember) lastPlan() *record.Plan {
 	return last
 }
 
-func (m *localMember) readSaved() (p *record.Plan, exists bool) {
+func (w *worker) readSaved() (p *record.Plan, exists bool) {
 	var item state.Item
-	m.replica.View(func(machine *state.Machine) { item, exists = machine.Get(savedPrefix + m.set.name) })
-	return record.ParsePlan(item.Value, m.set.count), exists
+	w.replica.View(func(machine *state.Machine) { item, exists = machine.Get(savedPrefix + w.set.name) })
+	return record.ParsePlan(item.Value, w.set.count), exists
 }
 
 // save brings the key up to date with a plan. It is safe for concurrent use. The set works without
 // the key, so errors are only logged.
-func (m *localMember) save(ctx context.Context, p *record.Plan) {
-	keys, key := kv.NewStore(m.set.manager.replica), savedPrefix+m.set.name
+func (w *worker) save(ctx context.Context, p *record.Plan) {
+	keys, key := kv.NewStore(w.set.manager.replica), savedPrefix+w.set.name
 	ctx = fair.WithClient(ctx, key) // it does not wait behind the program's keys
 
 	var err error
-	switch saved, exists := m.readSaved(); {
-	case p != nil && p.MustOutlive(m.set.minWorkers):
+	switch saved, exists := w.readSaved(); {
+	case p != nil && p.MustOutlive(w.set.minWorkers):
 		if saved.ID() != p.Revision && !p.OnlyErrorsSince(saved) {
 			_, err = keys.Set(ctx, key, record.Encode(*p), kv.TTL(savedTTL))
 		}
@@ -57,7 +57,7 @@ func (m *localMember) save(ctx context.Context, p *record.Plan) {
 	}
 
 	if err != nil && ctx.Err() == nil {
-		m.log.Debug("cannot save the plan of shards", "error", err)
+		w.log.Debug("cannot save the plan of shards", "error", err)
 	}
 }
 

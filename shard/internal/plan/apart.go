@@ -19,21 +19,21 @@ func (l suspectLoad) admits(s rules.Suspect) bool {
 
 // placeSuspects chooses the workers of the suspects. Those of trials go into owners, so that they
 // displace no other shard. The others become fixed, and count in the balance.
-func (p Placement) placeSuspects(owners []int, fixed []bool) {
-	for _, s := range p.Verdict.Suspects {
+func (p placement) placeSuspects(owners []int, fixed []bool) {
+	for _, s := range p.verdict.Suspects {
 		fixed[s.Index] = false
 	}
 
 	// A worker has room unless it is full of shards that balance cannot move.
-	counts, held := countOwned(len(p.Workers), owners), countOwned(len(p.Workers), p.holders)
+	counts, held := countOwned(len(p.workers), owners), countOwned(len(p.workers), p.holders)
 	for i, holder := range p.holders {
 		if fixed[i] && owners[i] == none {
 			counts[holder]++
 		}
 	}
 
-	loads := make([]suspectLoad, len(p.Workers))
-	takes := func(w int) bool { return slices.Contains(p.takers, w) && p.Workers[w].hasRoom(counts[w]) }
+	loads := make([]suspectLoad, len(p.workers))
+	takes := func(w int) bool { return slices.Contains(p.takers, w) && p.workers[w].hasRoom(counts[w]) }
 	give := func(s rules.Suspect, w int) {
 		loads[w] = suspectLoad{loads[w].count + 1, min(cmp.Or(loads[w].limit, s.Limit), s.Limit)}
 		counts[w]++
@@ -44,7 +44,7 @@ func (p Placement) placeSuspects(owners []int, fixed []bool) {
 	}
 
 	var rest []rules.Suspect
-	for _, s := range p.Verdict.Suspects {
+	for _, s := range p.verdict.Suspects {
 		switch w := p.current.owners[s.Index]; {
 		case owners[s.Index] != none:
 		case takes(w) && loads[w].admits(s):
@@ -61,9 +61,9 @@ func (p Placement) placeSuspects(owners []int, fixed []bool) {
 		}
 
 		// The nodes that have died with it may be the cause, so all others come first.
-		died := func(w int) bool { return slices.Contains(s.Avoid, p.Workers[w].Node) }
+		died := func(w int) bool { return slices.Contains(s.Avoid, p.workers[w].node) }
 		cost := func(w int) []int {
-			chosen := cmp.Or(p.Workers[w].Run, p.Workers[w].ID) == s.On
+			chosen := cmp.Or(p.workers[w].run, p.workers[w].id) == s.On
 			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), oneIf(!chosen), loads[w].count, held[w], -w}
 		}
 		switch best := slices.MinFunc(choices, func(a, b int) int { return slices.Compare(cost(a), cost(b)) }); {

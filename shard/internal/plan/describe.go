@@ -12,8 +12,8 @@ import (
 // maxCauses is how many workers the cause of a plan names.
 const maxCauses = 4
 
-// DescribeUnplaced says why a plan gives shards no owner, "" if all have one or are in quarantine.
-func DescribeUnplaced(p *record.Plan) string {
+// describeUnplaced says why a plan gives shards no owner, "" if all have one or are in quarantine.
+func describeUnplaced(p *record.Plan) string {
 	unplaced, suspects := 0, 0
 	for i := range p.Owners {
 		if owner, _ := p.Of(i); owner == 0 && !p.Ledger.IsQuarantined(i) {

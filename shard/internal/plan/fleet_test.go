@@ -127,14 +127,14 @@ func (f *fleet) tick() {
 		var losses []rules.Loss
 		for _, p := range f.processes {
 			if w := f.plan.Worker(p.id); isLost(p) && w.ID != 0 {
-				losses = append(losses, rules.Loss{PlanWorker: w, Shards: ShardsLostWith(p.id, f.content(), f.plan)})
+				losses = append(losses, rules.Loss{PlanWorker: w, Shards: shardsLostWith(p.id, f.content(), f.plan)})
 			}
 		}
 
 		f.review()
 		f.processes = slices.DeleteFunc(f.processes, isLost)
 		f.replan(losses)
-	case slices.ContainsFunc(f.processes, arrives) || waiting && f.now.Since(f.reviewed) >= 2*time.Second:
+	case slices.ContainsFunc(f.processes, arrives) || waiting && f.now.Since(f.reviewed) >= 2*troubleReview:
 		f.replan(nil)
 	}
 }
@@ -167,9 +167,9 @@ func (f *fleet) replan(losses []rules.Loss) {
 		}
 	}
 
-	var all, eligible []Candidate
+	var all, eligible []candidate
 	for _, p := range f.processes {
-		c := Candidate{ID: p.id, Node: p.node, Weight: 1}
+		c := candidate{id: p.id, node: p.node, weight: 1}
 		if p.joins <= f.now {
 			all = append(all, c)
 		}
@@ -189,7 +189,7 @@ func (f *fleet) replan(losses []rules.Loss) {
 		}
 		c.Locks[index] = []*state.Slot{{Member: "#" + strconv.FormatUint(owner, 10)}}
 	}
-	f.plan, f.reviewed = MakePlan("jobs", c, Placement{Workers: eligible, Verdict: verdict}, before), f.now
+	f.plan, f.reviewed = makePlan("jobs", c, placement{workers: eligible, verdict: verdict}, before), f.now
 	f.quarantined = f.quarantined.Union(verdict.Withheld)
 
 	for index := range f.shards {

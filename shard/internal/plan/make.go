@@ -6,20 +6,20 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// MakePlan returns a plan that starts from the locks as they are. input has the workers, the verdict
+// makePlan returns a plan that starts from the locks as they are. input has the workers, the verdict
 // and spread. before may be nil.
-func MakePlan(set string, c record.Content, input Placement, before *record.Plan) *record.Plan {
-	workers := input.Workers
+func makePlan(set string, c record.Content, input placement, before *record.Plan) *record.Plan {
+	workers := input.workers
 	input.takers, input.tries = takers(set, workers), trials(before, workers)
 	input.holders, input.current = locate(c, input, before)
 	next := input.place()
 
 	p := &record.Plan{Revision: c.Revision, Time: c.Time, Owners: next.owners, Successors: next.successors}
-	p.Ledger, p.Apart = input.Verdict.Ledger, input.Verdict.Apart()
+	p.Ledger, p.Apart = input.verdict.Ledger, input.verdict.Apart()
 	for i, w := range workers {
-		entry := record.PlanWorker{ID: w.ID, Node: w.Node, Standing: w.Standing, Run: w.Run, Suspected: before.Worker(w.ID).Suspected}
+		entry := record.PlanWorker{ID: w.id, Node: w.node, Standing: w.standing, Run: w.run, Suspected: before.Worker(w.id).Suspected}
 		if input.tries[i] != none {
-			entry.Trial, entry.Tries = w.Trial, input.tries[i]
+			entry.Trial, entry.Tries = w.trial, input.tries[i]
 		}
 		p.Workers = append(p.Workers, entry)
 	}
@@ -46,13 +46,13 @@ func MakePlan(set string, c record.Content, input Placement, before *record.Plan
 }
 
 // locate returns the fields holders and current of a placement.
-func locate(c record.Content, p Placement, before *record.Plan) (holders []int, current assignment) {
+func locate(c record.Content, p placement, before *record.Plan) (holders []int, current assignment) {
 	indexOf, takerIndexOf := make(map[uint64]int), make(map[uint64]int)
-	for i, w := range p.Workers {
-		indexOf[w.ID] = i
+	for i, w := range p.workers {
+		indexOf[w.id] = i
 	}
 	for _, i := range p.takers {
-		takerIndexOf[p.Workers[i].ID] = i
+		takerIndexOf[p.workers[i].id] = i
 	}
 
 	holders, current = slices.Repeat([]int{none}, len(c.Locks)), unassigned(len(c.Locks))
@@ -64,10 +64,10 @@ func locate(c record.Content, p Placement, before *record.Plan) (holders []int, 
 		// it has failed may only not have left yet.
 		ids = ids[:0]
 		for position, slot := range slots {
-			if w, ok := indexOf[record.WorkerOf(slot)]; ok && !p.Workers[w].Failed.Has(i) {
-				ids = append(ids, p.Workers[w].ID)
+			if w, ok := indexOf[record.WorkerOf(slot)]; ok && !p.workers[w].failed.Has(i) {
+				ids = append(ids, p.workers[w].id)
 				// A failing worker does not keep a shard that has only just reached it.
-				if _, takes := takerIndexOf[record.WorkerOf(slot)]; position == 0 && (takes || p.Workers[w].Standing != record.Failing || len(slot.Data) > 0) {
+				if _, takes := takerIndexOf[record.WorkerOf(slot)]; position == 0 && (takes || p.workers[w].standing != record.Failing || len(slot.Data) > 0) {
 					holders[i] = w
 				}
 			}
@@ -76,8 +76,8 @@ func locate(c record.Content, p Placement, before *record.Plan) (holders []int, 
 
 		// A shard in the ledger stays with its holder, but its move is not called off. The news could
 		// come too late, and then plan and shard would keep changing places.
-		if w, ok := indexOf[owner]; ok && w != holders[i] && p.Verdict.Ledger.Find(i) != nil {
-			if planned := p.Workers[w]; planned.Standing == record.Good && !planned.Failed.Has(i) {
+		if w, ok := indexOf[owner]; ok && w != holders[i] && p.verdict.Ledger.Find(i) != nil {
+			if planned := p.workers[w]; planned.standing == record.Good && !planned.failed.Has(i) {
 				holders[i], ids = none, slices.Insert(ids, 0, owner)
 			}
 		}
@@ -91,10 +91,10 @@ func locate(c record.Content, p Placement, before *record.Plan) (holders []int, 
 }
 
 // trials returns for each worker the shard of the trial that it is still in, or none. p may be nil.
-func trials(p *record.Plan, workers []Candidate) []int {
+func trials(p *record.Plan, workers []candidate) []int {
 	tries := slices.Repeat([]int{none}, len(workers))
 	for i, c := range workers {
-		if w := p.Worker(c.ID); c.Trial > 0 && w.Trial == c.Trial && w.Tries >= 0 && w.Tries < len(p.Owners) {
+		if w := p.Worker(c.id); c.trial > 0 && w.Trial == c.trial && w.Tries >= 0 && w.Tries < len(p.Owners) {
 			tries[i] = w.Tries
 		}
 	}
@@ -109,15 +109,4 @@ func firstWorker(candidates []uint64, indexOf map[uint64]int, except int) int {
 		}
 	}
 	return none
-}
-
-// ShardsLostWith returns the shards that a plan gives a worker, except those that never reached it.
-func ShardsLostWith(id uint64, c record.Content, p *record.Plan) (shards []int) {
-	for index, slots := range c.Locks {
-		stayed := len(slots) > 0 && len(slots[0].Data) > 0 && slots[0].Revision <= p.Revision
-		if owner, _ := p.Of(index); owner == id && !stayed {
-			shards = append(shards, index)
-		}
-	}
-	return shards
 }

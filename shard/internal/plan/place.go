@@ -12,41 +12,41 @@ import (
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-// Candidate is what the planner knows about a worker.
-type Candidate struct {
-	ID, Run  uint64
-	Node     string
-	Zone     string // "" for none
-	Weight   int
-	Limit    int // of its shards; 0 for none
-	Standing record.Standing
-	Trial    int                   // the number of the trial that it asks for; 0 for none
-	Blamed   record.Bitmap         // shards whose failures make it ask for that
-	Failed   record.Bitmap         // shards that have failed there
-	Slow     record.Bitmap         // shards that it loads slowly
-	Took     map[int]time.Duration // see FailureReport
-	Lends    bool                  // it is drained, and good only while it has a shard
+// candidate is what the planner knows about a worker.
+type candidate struct {
+	id, run  uint64
+	node     string
+	zone     string // "" for none
+	weight   int
+	limit    int // of its shards; 0 for none
+	standing record.Standing
+	trial    int                   // the number of the trial that it asks for; 0 for none
+	blamed   record.Bitmap         // shards whose failures make it ask for that
+	failed   record.Bitmap         // shards that have failed there
+	slow     record.Bitmap         // shards that it loads slowly
+	took     map[int]time.Duration // see record.FailureReport
+	lends    bool                  // it is drained, and good only while it has a shard
 }
 
-// Equal reports whether nothing has changed that calls for a new plan.
-func (c Candidate) Equal(other Candidate) bool {
-	return c.ID == other.ID && c.Zone == other.Zone && c.Standing == other.Standing && c.Trial == other.Trial &&
-		slices.Equal(c.Blamed, other.Blamed) && slices.Equal(c.Failed, other.Failed) &&
-		slices.Equal(c.Slow, other.Slow) && maps.Equal(c.Took, other.Took)
+// equal reports whether nothing has changed that calls for a new plan.
+func (c candidate) equal(other candidate) bool {
+	return c.id == other.id && c.zone == other.zone && c.standing == other.standing && c.trial == other.trial &&
+		slices.Equal(c.blamed, other.blamed) && slices.Equal(c.failed, other.failed) &&
+		slices.Equal(c.slow, other.slow) && maps.Equal(c.took, other.took)
 }
 
-func (c Candidate) hasRoom(count int) bool { return c.Limit == 0 || count < c.Limit }
+func (c candidate) hasRoom(count int) bool { return c.limit == 0 || count < c.limit }
 
 // takers returns the indexes of the workers that share the shards: the good ones or, without any,
 // all that are not drained. Their order, which breaks ties, differs from set to set.
-func takers(set string, workers []Candidate) []int {
-	anyGood := slices.ContainsFunc(workers, func(c Candidate) bool { return c.Standing == record.Good })
+func takers(set string, workers []candidate) []int {
+	anyGood := slices.ContainsFunc(workers, func(c candidate) bool { return c.standing == record.Good })
 
 	var indexes []int
 	ranks := make([]uint64, len(workers))
 	for i, c := range workers {
-		if c.Standing == record.Good || !anyGood && c.Standing != record.Drained {
-			sum := sha256.Sum256([]byte(set + "\n" + c.Node))
+		if c.standing == record.Good || !anyGood && c.standing != record.Drained {
+			sum := sha256.Sum256([]byte(set + "\n" + c.node))
 			indexes, ranks[i] = append(indexes, i), binary.BigEndian.Uint64(sum[:])
 		}
 	}
@@ -55,11 +55,11 @@ func takers(set string, workers []Candidate) []int {
 	return indexes
 }
 
-// Placement is the input of place. Workers are indexes into workers, or none.
-type Placement struct {
-	Workers []Candidate
+// placement is the input of place. Workers are indexes into workers, or none.
+type placement struct {
+	workers []candidate
 	takers  []int
-	Verdict rules.ShardVerdict
+	verdict rules.ShardVerdict
 
 	// For each shard: the worker that has it and has not failed with it, and the takers that are
 	// closest to having it.
@@ -67,7 +67,7 @@ type Placement struct {
 	current assignment
 
 	tries  []int // for each worker, the shard of its trial, or none; place fills in new trials
-	Spread bool  // see constraints
+	spread bool  // see constraints
 }
 
 // place returns the owner and the successor of each shard. It has no effects other than on p.tries
@@ -77,11 +77,11 @@ type Placement struct {
 // trials, and those that have failed on a taker. These last ones go from taker to taker until they
 // run, and must not displace others each time. What the takers have no room for stays where it is,
 // or goes to any worker that is not drained, or gets no owner.
-func (p Placement) place() assignment {
+func (p placement) place() assignment {
 	next := unassigned(len(p.holders))
-	healthy := len(p.takers) > 0 && p.Workers[p.takers[0]].Standing == record.Good
+	healthy := len(p.takers) > 0 && p.workers[p.takers[0]].standing == record.Good
 
-	for i := range p.Verdict.Withheld.All() {
+	for i := range p.verdict.Withheld.All() {
 		next.owners[i] = withheld
 	}
 
@@ -104,7 +104,7 @@ func (p Placement) place() assignment {
 	}
 	p.completeSuccessors(next, failed)
 	p.preferFaster(next)
-	for i := range p.Verdict.Apart().All() {
+	for i := range p.verdict.Apart().All() {
 		next.successors[i] = none
 	}
 	return next
@@ -112,22 +112,22 @@ func (p Placement) place() assignment {
 
 // fixed returns the shards that the balance must leave on their takers: all while a move is unsafe,
 // and otherwise those that load slowly, or have failed and not yet run well.
-func (p Placement) fixed(healthy bool) []bool {
+func (p placement) fixed(healthy bool) []bool {
 	fixed := make([]bool, len(p.holders))
 	for i, holder := range p.holders {
 		if holder != none && holder == p.current.owners[i] {
-			fixed[i] = !healthy || p.Verdict.Hold || p.Workers[holder].Slow.Has(i) || p.Verdict.Ledger.Find(i) != nil
+			fixed[i] = !healthy || p.verdict.Hold || p.workers[holder].slow.Has(i) || p.verdict.Ledger.Find(i) != nil
 		}
 	}
 	return fixed
 }
 
 // preferFaster makes the taker that has loaded a slow shard fastest its successor.
-func (p Placement) preferFaster(next assignment) {
-	counts, best := countOwned(len(p.Workers), next.owners), make(map[int]time.Duration)
+func (p placement) preferFaster(next assignment) {
+	counts, best := countOwned(len(p.workers), next.owners), make(map[int]time.Duration)
 	for _, w := range p.takers {
-		for i, took := range p.Workers[w].Took {
-			if fastest, ok := best[i]; (!ok || took < fastest) && next.owners[i] != none && next.owners[i] != w && p.Workers[w].hasRoom(counts[w]) {
+		for i, took := range p.workers[w].took {
+			if fastest, ok := best[i]; (!ok || took < fastest) && next.owners[i] != none && next.owners[i] != w && p.workers[w].hasRoom(counts[w]) {
 				best[i], next.successors[i] = took, w
 			}
 		}
@@ -140,10 +140,10 @@ func unassigned(count int) assignment {
 
 // keepOnOthers leaves workers that are not takers what they keep: the failing and the untried ones
 // the shards that they run or try, and the drained ones theirs while a move is unsafe.
-func (p Placement) keepOnOthers(owners []int, healthy bool) {
-	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || p.Verdict.Hold}
+func (p placement) keepOnOthers(owners []int, healthy bool) {
+	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || p.verdict.Hold}
 	for i, holder := range p.holders {
-		if owners[i] == none && holder != none && keeps[p.Workers[holder].Standing] {
+		if owners[i] == none && holder != none && keeps[p.workers[holder].standing] {
 			owners[i] = holder
 		}
 	}
@@ -159,32 +159,32 @@ func (p Placement) keepOnOthers(owners []int, healthy bool) {
 
 // beginTrials gives a shard to each worker that asks for a trial and has none yet. It prefers one
 // that has no owner anyway, then one that has not failed there. Each trial takes another.
-func (p Placement) beginTrials(owners []int, failed record.Bitmap) {
-	counts, spared := countOwned(len(p.Workers), owners), p.Verdict.Apart()
+func (p placement) beginTrials(owners []int, failed record.Bitmap) {
+	counts, spared := countOwned(len(p.workers), owners), p.verdict.Apart()
 	keepsOne := make(map[int]bool)
 	for i, w := range p.holders {
-		if w != none && (p.Verdict.Hold || p.Workers[w].Slow.Has(i) || p.Workers[w].Lends && !keepsOne[w]) {
+		if w != none && (p.verdict.Hold || p.workers[w].slow.Has(i) || p.workers[w].lends && !keepsOne[w]) {
 			spared, keepsOne[w] = spared.With(i), true
 		}
 	}
 
-	for w, c := range p.Workers {
+	for w, c := range p.workers {
 		// A worker may need no trial once it learns that its shard is in quarantine.
-		excused := slices.ContainsFunc(slices.Collect(c.Blamed.All()), p.Verdict.Ledger.IsQuarantined)
-		if c.Trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) || excused {
+		excused := slices.ContainsFunc(slices.Collect(c.blamed.All()), p.verdict.Ledger.IsQuarantined)
+		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) || excused {
 			continue
 		}
 
 		bestCost := 0
 		for n := range owners {
-			i := (n + c.Trial + w) % len(owners)
+			i := (n + c.trial + w) % len(owners)
 			cost := 1
 			switch {
 			case owners[i] != none || spared.Has(i):
 				continue
 			case failed.Has(i):
 				cost = 4
-			case c.Failed.Has(i):
+			case c.failed.Has(i):
 				cost = 3
 			case p.current.owners[i] != none:
 				cost = 2
@@ -202,17 +202,17 @@ func (p Placement) beginTrials(owners []int, failed record.Bitmap) {
 }
 
 // failedOnTakers returns the shards that have failed on any taker.
-func (p Placement) failedOnTakers() (failed record.Bitmap) {
+func (p placement) failedOnTakers() (failed record.Bitmap) {
 	for _, w := range p.takers {
-		failed = failed.Union(p.Workers[w].Failed)
+		failed = failed.Union(p.workers[w].failed)
 	}
 	return failed
 }
 
 // keepFailed leaves the takers the shards that have failed on another one.
-func (p Placement) keepFailed(owners []int, failed record.Bitmap) {
+func (p placement) keepFailed(owners []int, failed record.Bitmap) {
 	for i, holder := range p.holders {
-		if owners[i] == none && failed.Has(i) && holder != none && p.Workers[holder].Standing == record.Good {
+		if owners[i] == none && failed.Has(i) && holder != none && p.workers[holder].standing == record.Good {
 			owners[i] = holder
 		}
 	}
@@ -220,18 +220,18 @@ func (p Placement) keepFailed(owners []int, failed record.Bitmap) {
 
 // balance divides the shards that have no owner in next among the takers, except for those in
 // failed.
-func (p Placement) balance(next assignment, failed record.Bitmap, fixed []bool) {
+func (p placement) balance(next assignment, failed record.Bitmap, fixed []bool) {
 	if len(p.takers) == 0 {
 		return
 	}
 
-	c, counts := constraints{spread: p.Spread}, countOwned(len(p.Workers), next.owners)
+	c, counts := constraints{spread: p.spread}, countOwned(len(p.workers), next.owners)
 	var weights []int
 	takerOf := map[int]int{none: none}
 	for t, w := range p.takers {
-		room := max(cmp.Or(p.Workers[w].Limit, record.MaxCount)-counts[w], 0)
-		weights, c.limits = append(weights, p.Workers[w].Weight), append(c.limits, room)
-		c.zones = append(c.zones, p.Workers[w].Zone)
+		room := max(cmp.Or(p.workers[w].limit, record.MaxCount)-counts[w], 0)
+		weights, c.limits = append(weights, p.workers[w].weight), append(c.limits, room)
+		c.zones = append(c.zones, p.workers[w].zone)
 		takerOf[w] = t
 	}
 
@@ -240,7 +240,7 @@ func (p Placement) balance(next assignment, failed record.Bitmap, fixed []bool) 
 	away := 0
 	for i, owner := range p.current.owners {
 		if w := next.owners[i]; w != none || failed.Has(i) {
-			away += oneIf(w < 0 || p.Workers[w].Standing == record.Good || p.tries[w] == i)
+			away += oneIf(w < 0 || p.workers[w].standing == record.Good || p.tries[w] == i)
 			continue
 		}
 
@@ -266,8 +266,8 @@ func (p Placement) balance(next assignment, failed record.Bitmap, fixed []bool) 
 
 // placeFailed gives each shard that has failed to a taker on which it has not, if there is one.
 // Otherwise it stays with its taker, whose pauses keep growing.
-func (p Placement) placeFailed(owners []int, failed record.Bitmap) {
-	counts := countOwned(len(p.Workers), owners)
+func (p placement) placeFailed(owners []int, failed record.Bitmap) {
+	counts := countOwned(len(p.workers), owners)
 	for i := range owners {
 		if owners[i] != none || !failed.Has(i) {
 			continue
@@ -278,13 +278,13 @@ func (p Placement) placeFailed(owners []int, failed record.Bitmap) {
 			if w == p.current.owners[i] {
 				cost = 0
 			}
-			if p.Workers[w].Failed.Has(i) {
+			if p.workers[w].failed.Has(i) {
 				cost += 2 * record.MaxCount
 			}
 			return cost
 		}
 		for _, w := range p.takers {
-			if p.Workers[w].hasRoom(counts[w]) && (owners[i] == none || cost(w) < cost(owners[i])) {
+			if p.workers[w].hasRoom(counts[w]) && (owners[i] == none || cost(w) < cost(owners[i])) {
 				owners[i] = w
 			}
 		}
@@ -296,10 +296,10 @@ func (p Placement) placeFailed(owners []int, failed record.Bitmap) {
 }
 
 // placeRest finds owners for the shards for which the takers have no room.
-func (p Placement) placeRest(owners []int) {
-	counts := countOwned(len(p.Workers), owners)
+func (p placement) placeRest(owners []int) {
+	counts := countOwned(len(p.workers), owners)
 	for i, holder := range p.holders {
-		if owners[i] == none && holder != none && p.Workers[holder].hasRoom(counts[holder]) {
+		if owners[i] == none && holder != none && p.workers[holder].hasRoom(counts[holder]) {
 			owners[i] = holder
 			counts[holder]++
 		}
@@ -310,8 +310,8 @@ func (p Placement) placeRest(owners []int) {
 			continue
 		}
 
-		for n := range p.Workers {
-			if w := (i + n) % len(p.Workers); p.Workers[w].Standing != record.Drained && p.Workers[w].hasRoom(counts[w]) {
+		for n := range p.workers {
+			if w := (i + n) % len(p.workers); p.workers[w].standing != record.Drained && p.workers[w].hasRoom(counts[w]) {
 				owners[i] = w
 				counts[w]++
 				break
@@ -323,19 +323,19 @@ func (p Placement) placeRest(owners []int) {
 // completeSuccessors chooses the successors of the shards that balance has not placed: takers on
 // which they have not failed, in another zone if possible. The former owner of a shard that is on
 // trial takes it back.
-func (p Placement) completeSuccessors(next assignment, failed record.Bitmap) {
-	counts := countOwned(len(p.Workers), next.owners)
+func (p placement) completeSuccessors(next assignment, failed record.Bitmap) {
+	counts := countOwned(len(p.workers), next.owners)
 	for i, owner := range next.owners {
 		if owner == none || next.successors[i] != none || !failed.Has(i) && slices.Contains(p.takers, owner) {
 			continue
 		}
 
 		fits := func(w int) bool {
-			return w != none && w != owner && !p.Workers[w].Failed.Has(i) && p.Workers[w].hasRoom(counts[w])
+			return w != none && w != owner && !p.workers[w].failed.Has(i) && p.workers[w].hasRoom(counts[w])
 		}
 		at := i % max(len(p.takers), 1)
 		choices := slices.Concat([]int{p.current.owners[i], p.current.successors[i]}, p.takers[at:], p.takers[:at])
-		n := slices.IndexFunc(choices, func(w int) bool { return fits(w) && !sameZone(p.Workers[w], p.Workers[owner]) })
+		n := slices.IndexFunc(choices, func(w int) bool { return fits(w) && !sameZone(p.workers[w], p.workers[owner]) })
 		if takesBack := p.tries[owner] == i && fits(choices[0]); n < 0 || takesBack {
 			n = slices.IndexFunc(choices, fits)
 		}

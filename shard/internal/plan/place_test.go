@@ -15,21 +15,21 @@ import (
 )
 
 // drawSet returns workers in any standing, and locks that they hold within their limits.
-func drawSet(t *rapid.T) (workers []Candidate, c record.Content) {
+func drawSet(t *rapid.T) (workers []candidate, c record.Content) {
 	count := rapid.IntRange(1, 30).Draw(t, "count")
 	for id := range rapid.Uint64Range(1, 6).Draw(t, "workers") {
-		w := Candidate{
-			ID:       id + 1,
-			Node:     fmt.Sprint("node-", id),
-			Weight:   rapid.IntRange(1, 3).Draw(t, "weight"),
-			Limit:    rapid.SampledFrom([]int{0, 0, 1, 4, 9}).Draw(t, "limit"),
-			Standing: rapid.SampledFrom([]record.Standing{record.Good, record.Good, record.Untried, record.Failing, record.Unreachable, record.Drained}).Draw(t, "standing"),
+		w := candidate{
+			id:       id + 1,
+			node:     fmt.Sprint("node-", id),
+			weight:   rapid.IntRange(1, 3).Draw(t, "weight"),
+			limit:    rapid.SampledFrom([]int{0, 0, 1, 4, 9}).Draw(t, "limit"),
+			standing: rapid.SampledFrom([]record.Standing{record.Good, record.Good, record.Untried, record.Failing, record.Unreachable, record.Drained}).Draw(t, "standing"),
 		}
-		if w.Standing == record.Failing {
-			w.Trial = rapid.IntRange(0, 2).Draw(t, "trial")
+		if w.standing == record.Failing {
+			w.trial = rapid.IntRange(0, 2).Draw(t, "trial")
 		}
 		for _, i := range rapid.SliceOfN(rapid.IntRange(0, count-1), 0, 2).Draw(t, "failed") {
-			w.Failed = w.Failed.With(i)
+			w.failed = w.failed.With(i)
 		}
 		workers = append(workers, w)
 	}
@@ -38,7 +38,7 @@ func drawSet(t *rapid.T) (workers []Candidate, c record.Content) {
 	held := make([]int, len(workers))
 	for i := range c.Locks {
 		if w := rapid.IntRange(none, len(workers)-1).Draw(t, "holder"); w != none && workers[w].hasRoom(held[w]) {
-			c.Locks[i] = []*state.Slot{{Member: queue.MemberName(workers[w].Node, workers[w].ID)}}
+			c.Locks[i] = []*state.Slot{{Member: queue.MemberName(workers[w].node, workers[w].id)}}
 			held[w]++
 		}
 	}
@@ -46,10 +46,10 @@ func drawSet(t *rapid.T) (workers []Candidate, c record.Content) {
 }
 
 // drawVerdict returns a verdict on the shards that have not failed.
-func drawVerdict(t *rapid.T, workers []Candidate, count int) rules.ShardVerdict {
+func drawVerdict(t *rapid.T, workers []candidate, count int) rules.ShardVerdict {
 	v := rules.ShardVerdict{Hold: rapid.Bool().Draw(t, "hold")}
 	for i := range count {
-		if slices.ContainsFunc(workers, func(w Candidate) bool { return w.Failed.Has(i) }) {
+		if slices.ContainsFunc(workers, func(w candidate) bool { return w.failed.Has(i) }) {
 			continue
 		}
 
@@ -67,17 +67,17 @@ func TestPlansRespectTheWorkers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		workers, c := drawSet(t)
 		v := drawVerdict(t, workers, len(c.Locks))
-		p := MakePlan("tenants", c, Placement{Workers: workers, Verdict: v, Spread: rapid.Bool().Draw(t, "spread")}, nil)
+		p := makePlan("tenants", c, placement{workers: workers, verdict: v, spread: rapid.Bool().Draw(t, "spread")}, nil)
 		if record.DecodePlan(&state.Slot{Data: record.EncodeWorker(record.Worker{}, p)}, len(c.Locks)) == nil {
 			t.Fatalf("invalid: %+v", p)
 		}
 
 		counts := p.Shares()
-		hasRoom := func(w Candidate) bool { return w.Standing != record.Drained && w.hasRoom(counts[w.ID]) }
-		goodRoom := slices.ContainsFunc(workers, func(w Candidate) bool { return w.Standing == record.Good && hasRoom(w) })
+		hasRoom := func(w candidate) bool { return w.standing != record.Drained && w.hasRoom(counts[w.id]) }
+		goodRoom := slices.ContainsFunc(workers, func(w candidate) bool { return w.standing == record.Good && hasRoom(w) })
 		for _, w := range workers {
-			if w.Limit > 0 && counts[w.ID] > w.Limit {
-				t.Fatalf("%+v gets %d shards", w, counts[w.ID])
+			if w.limit > 0 && counts[w.id] > w.limit {
+				t.Fatalf("%+v gets %d shards", w, counts[w.id])
 			}
 		}
 
@@ -96,11 +96,11 @@ func TestPlansRespectTheWorkers(t *testing.T) {
 			w, entry := workers[owner-1], p.Workers[owner-1]
 			stays := len(slots) > 0 && record.WorkerOf(slots[0]) == owner
 			switch {
-			case successor == owner, successor != 0 && workers[successor-1].Standing == record.Drained:
+			case successor == owner, successor != 0 && workers[successor-1].standing == record.Drained:
 				t.Fatalf("shard %d has the successor %d: %+v", i, successor, p)
-			case w.Standing == record.Good, w.Standing == record.Failing && (stays || entry.Trial > 0 && entry.Tries == i):
-			case stays && (w.Standing == record.Untried || w.Standing == record.Drained && v.Hold):
-			case goodRoom, w.Standing == record.Drained && !stays:
+			case w.standing == record.Good, w.standing == record.Failing && (stays || entry.Trial > 0 && entry.Tries == i):
+			case stays && (w.standing == record.Untried || w.standing == record.Drained && v.Hold):
+			case goodRoom, w.standing == record.Drained && !stays:
 				t.Fatalf("shard %d goes to %+v: %+v", i, w, p)
 			}
 		}
@@ -120,12 +120,12 @@ func heldBy(ids ...uint64) record.Content {
 
 func TestMoveOfAFailedShardIsNotCalledOff(t *testing.T) {
 	for _, failed := range []record.Bitmap{nil, record.Bitmap{}.With(0)} {
-		input := Placement{
-			Workers: []Candidate{{ID: 1, Weight: 1}, {ID: 2, Weight: 1}, {ID: 3, Weight: 1, Failed: failed}},
-			Verdict: rules.ShardVerdict{Ledger: record.Ledger{Troubles: []record.Trouble{{Index: 0}}}},
+		input := placement{
+			workers: []candidate{{id: 1, weight: 1}, {id: 2, weight: 1}, {id: 3, weight: 1, failed: failed}},
+			verdict: rules.ShardVerdict{Ledger: record.Ledger{Troubles: []record.Trouble{{Index: 0}}}},
 		}
-		before := MakePlan("tenants", heldBy(2), input, nil)
-		if owner, _ := MakePlan("tenants", heldBy(1), input, before).Of(0); owner != 2 {
+		before := makePlan("tenants", heldBy(2), input, nil)
+		if owner, _ := makePlan("tenants", heldBy(1), input, before).Of(0); owner != 2 {
 			t.Errorf("failed %v: the shard is on its way to worker 2, and the plan names %d", failed, owner)
 		}
 	}
@@ -142,16 +142,16 @@ func TestQuarantineCostsNoRunningShard(t *testing.T) {
 			t.Fatalf("%v after the failure, the worker asks for no trial", since)
 		}
 
-		workers := []Candidate{
-			{ID: 1, Weight: 1},
-			{ID: 2, Weight: 1, Standing: record.Failing, Trial: r.Trial, Blamed: r.Blamed, Failed: r.Failed},
+		workers := []candidate{
+			{id: 1, weight: 1},
+			{id: 2, weight: 1, standing: record.Failing, trial: r.Trial, blamed: r.Blamed, failed: r.Failed},
 		}
 		for phase, v := range map[string]rules.ShardVerdict{
 			"pause": {Withheld: record.Bitmap{}.With(0)},
 			"trial": {Suspects: []rules.Suspect{{Index: 0, Limit: 1, Waits: true, Trial: true}}},
 		} {
 			v.Ledger.Troubles = []record.Trouble{{Index: 0, Quarantine: record.Quarantine{Cause: "poison"}}}
-			if owner, _ := MakePlan("tenants", heldBy(0, 1), Placement{Workers: workers, Verdict: v}, nil).Of(1); owner != 1 {
+			if owner, _ := makePlan("tenants", heldBy(0, 1), placement{workers: workers, verdict: v}, nil).Of(1); owner != 1 {
 				t.Errorf("%v after the failure, in the %s: the sound shard moves to worker %d", since, phase, owner)
 			}
 		}

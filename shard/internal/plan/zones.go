@@ -3,7 +3,7 @@ package plan
 import "slices"
 
 // sameZone reports whether two workers can fail together. Those without a zone fail alone.
-func sameZone(a, b Candidate) bool { return a.Zone != "" && a.Zone == b.Zone }
+func sameZone(a, b candidate) bool { return a.zone != "" && a.zone == b.zone }
 
 // successorsInOtherZones gives the shards of each zone successors outside it, as far as those have
 // room. It chooses them so that the shards are balanced again when the whole zone is gone.

@@ -101,6 +101,12 @@ func (p *Plan) Of(index int) (owner, successor uint64) {
 	return p.Workers[p.Owners[index]].ID, successor
 }
 
+// Gives reports whether the worker with this ID is the planned owner of a shard. p may be nil.
+func (p *Plan) Gives(id uint64, index int) bool {
+	owner, _ := p.Of(index)
+	return owner == id
+}
+
 // WorkerIDs returns the IDs of the plan's workers. p may be nil.
 func (p *Plan) WorkerIDs() map[uint64]bool {
 	ids := make(map[uint64]bool)

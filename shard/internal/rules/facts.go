@@ -60,6 +60,12 @@ type ShardFacts struct {
 	Loaded bool
 }
 
+// FactsOf describes the shard that has this owner. finishesLoads says that the functions of the set are
+// known to call Handle or Draining. Otherwise one that is still loading may just be at work.
+func FactsOf(o record.Owner, finishesLoads bool) ShardFacts {
+	return ShardFacts{Since: o.Since, Loaded: o.Since > 0 && o.Draining == 0 && !(o.Loading && finishesLoads)}
+}
+
 // Loss is a worker that has gone without leaving.
 type Loss struct {
 	record.PlanWorker

@@ -48,7 +48,7 @@ func (p probed) isReported() bool {
 
 // Add takes the results of a round of checks. If it has reached no node, the fault is probably this
 // node's own. Then the round counts only against the nodes that other workers report too.
-func (p *Probes) Add(targets []string, reached map[string]bool, reportedByOthers func(node string) bool) {
+func (p *Probes) Add(targets []string, reached map[string]bool, others []Peer) {
 	// Once all other nodes are targets, those beyond the neighbors take the place of witnesses.
 	hasWitness := len(reached) > min(len(targets), probedNeighbors)
 	if hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true) {
@@ -60,7 +60,7 @@ func (p *Probes) Add(targets []string, reached map[string]bool, reportedByOthers
 	nodes := make(map[string]probed)
 	for _, node := range targets {
 		state := p.nodes[node]
-		if p.isolated == 0 || reportedByOthers(node) {
+		if p.isolated == 0 || slices.ContainsFunc(others, func(w Peer) bool { return slices.Contains(w.Unreached, node) }) {
 			state = state.after(reached[node])
 		}
 		if state != (probed{}) {

@@ -81,7 +81,7 @@ func TestReportsAfterIsolation(t *testing.T) {
 				reached[node] = strings.Contains(round, node)
 			}
 
-			p.Add([]string{"a", "b"}, reached, func(node string) bool { return node == tt.others })
+			p.Add([]string{"a", "b"}, reached, []Peer{{Worker: record.Worker{Unreached: []string{tt.others}}}})
 			report, isolated := p.Report()
 			if isolated {
 				report = append(report, "!")
@@ -117,7 +117,7 @@ func TestProbeTargets(t *testing.T) {
 func TestWorkerThatReachesNoneAccusesNone(t *testing.T) {
 	var p Probes
 	for range probesToKeep {
-		p.Add([]string{"b", "c", "d"}, map[string]bool{"b": false, "c": false, "d": false}, func(string) bool { return false })
+		p.Add([]string{"b", "c", "d"}, map[string]bool{"b": false, "c": false, "d": false}, nil)
 	}
 	if unreached, isolated := p.Report(); unreached != nil || !isolated {
 		t.Errorf("it reports %v; isolated: %v", unreached, isolated)

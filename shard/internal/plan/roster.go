@@ -1,0 +1,102 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/shard/internal/record"
+)
+
+// roster has the workers that a plan would have at one moment, compared with those of the present plan.
+type roster struct {
+	members []record.Member
+	all     []candidate // the same, for a placement
+	kept    []candidate // those of the present plan
+	lost    bool        // that plan also has others
+
+	// Each is zero if there is no such worker.
+	joinsAt  time.Time // when the first new one of members is due a plan
+	admitsAt time.Time // when the next one that is left out has waited long enough
+}
+
+func newRoster(v *View, f Facts, now time.Time) (r roster) {
+	planned := v.plan.WorkerIDs()
+
+	var willing []record.Member
+	for _, w := range v.members {
+		if !v.wantsShards(w) || w.ID == v.self && f.Leaving {
+			continue
+		}
+
+		willing = append(willing, w)
+		if at := w.Seen.Add(f.Flaps.Delay(w.Node, w.Seen)); planned[w.ID] || !now.Before(at) {
+			r.members = append(r.members, w)
+		} else {
+			r.admitsAt = Earliest(r.admitsAt, at)
+		}
+	}
+	if !slices.ContainsFunc(r.members, v.isGood) { // a node that flaps is better than none
+		r.members, r.admitsAt = willing, time.Time{}
+	}
+
+	for _, w := range r.members {
+		c := newCandidate(v, w, f.Zones[w.Node])
+		r.all = append(r.all, c)
+		if planned[w.ID] {
+			r.kept = append(r.kept, c)
+		} else if r.joinsAt.IsZero() {
+			r.joinsAt = Extend(w.Seen.Add(settleTime), late.RoundTrip*f.Delay, now)
+		}
+	}
+	r.lost = len(r.kept) < len(planned)
+	return r
+}
+
+func newCandidate(v *View, w record.Member, zone string) candidate {
+	c := candidate{
+		id:       w.ID,
+		run:      w.Run,
+		node:     w.Node,
+		zone:     zone,
+		weight:   w.Weight,
+		limit:    w.Max,
+		standing: v.Standing(w),
+		lends:    v.drained[w.Node],
+		failed:   w.Failed,
+		slow:     w.Slow,
+		took:     w.Took,
+	}
+	if c.standing == record.Failing {
+		c.trial, c.blamed = w.Trial, slices.Clone(w.Blamed).Union(w.Failed) // release 0.6.0 reports only Failed
+	}
+	return c
+}
+
+// waitsUntil returns the next time at which a worker has waited long enough, zero if none waits.
+func (r roster) waitsUntil(now time.Time) time.Time {
+	return Earliest(r.admitsAt, upcoming(r.joinsAt, now))
+}
+
+// shortage says why a set that starts must wait for more workers, "" if it need not. The wait ends at
+// until, unless that is zero.
+func (r roster) shortage(f Facts, now time.Time) (why string, until time.Time) {
+	wanted := 0
+	for _, w := range r.members {
+		wanted = max(wanted, w.Min)
+		if w.Resumes {
+			until = Earliest(until, Extend(w.Seen.Add(resumeTime), late.Commit*f.Delay, now))
+		}
+	}
+	if f.Last != nil {
+		wanted = min(wanted, len(f.Last.WorkerIDs()))
+	}
+
+	if len(r.members) >= wanted || hasCome(until, now) {
+		return "", time.Time{}
+	}
+	return fmt.Sprintf("the set starts with %s and has %d: start more, or lower MinWorkers (--min-workers)",
+		phrase.Count(wanted, "worker"), len(r.members)), until
+}

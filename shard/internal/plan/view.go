@@ -1,0 +1,196 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
+)
+
+// View is what one worker knows about the members of its set, and all that follows from it.
+//
+// A view never changes: each With method returns a new one. So a result is up to date as long as the
+// pointer from which it was derived is the current one. Callers must not modify what they pass or get.
+type View struct {
+	self  uint64
+	node  string
+	count int
+
+	members []record.Member // oldest first
+	targets []string        // see ProbeTargets
+
+	plan   *record.Plan
+	shares map[uint64]int // of plan
+
+	drained     map[string]bool // by node
+	unreachable map[string]bool // by node
+	reported    map[string]bool // the same according to the latest reports
+	reportedAt  time.Time       // since when
+
+	drainWaits bool // see Standing
+	isDrained  bool
+}
+
+// NewView returns the empty view of the worker with this ID and node, in a set of count shards.
+func NewView(self uint64, node string, count int) *View {
+	return &View{self: self, node: node, count: count}
+}
+
+// WithMembers returns the view with the workers in these slots of the group. It decodes only the slots
+// that have changed.
+func (v *View) WithMembers(slots []*state.Slot, now time.Time) *View {
+	before := make(map[uint64]record.Member, len(v.members))
+	for _, w := range v.members {
+		before[w.ID] = w
+	}
+
+	next := *v
+	next.members = make([]record.Member, len(slots))
+	var records []record.Worker
+	for i, slot := range slots {
+		w, known := before[slot.Token]
+		if !known {
+			w = record.Member{ID: slot.Token, Session: slot.Session, Seen: now}
+		}
+		if w.Revision != slot.Revision {
+			w.Worker, w.Revision = record.DecodeWorker(slot), slot.Revision
+		}
+
+		next.members[i] = w
+		if w.Count == v.count {
+			records = append(records, w.Worker)
+		}
+	}
+
+	next.targets = rules.ProbeTargets(v.node, records)
+	if reported := rules.UnreachableNodes(records); !maps.Equal(reported, v.reported) {
+		next.reported, next.reportedAt = reported, now
+	}
+	return withStandings(next)
+}
+
+// WithDrained returns the view in which exactly these nodes are drained.
+func (v *View) WithDrained(nodes map[string]bool) *View {
+	next := *v
+	next.drained = nodes
+	return withStandings(next)
+}
+
+// WithReports returns the view in which the [View.PendingReports] are in effect.
+func (v *View) WithReports() *View {
+	next := *v
+	next.unreachable = v.reported
+	return withStandings(next)
+}
+
+// WithPlan returns the view in which the worker follows p.
+func (v *View) WithPlan(p *record.Plan) *View {
+	next := *v
+	next.plan, next.shares = p, p.Shares()
+	return &next
+}
+
+// withStandings completes a new view with what depends on the standings of all workers.
+func withStandings(v View) *View {
+	undrained := make(map[record.Standing]bool)
+	for _, w := range v.members {
+		if v.wantsShards(w) && !v.drained[w.Node] {
+			undrained[v.Standing(w)] = true
+		}
+	}
+
+	v.drainWaits = len(undrained) > 0 && !undrained[record.Good] && v.Oldest().Compares
+	v.isDrained = slices.ContainsFunc(v.members, func(w record.Member) bool {
+		return w.ID == v.self && v.Standing(w) == record.Drained
+	})
+	return &v
+}
+
+// Standing returns how the planner treats a worker: the first that applies of drained, unreachable,
+// failing, untried and good.
+//
+// The drain of a worker that serves waits while there are other workers, and none of them is good. It
+// then keeps its shards, lends them for trials, and takes them back.
+func (v *View) Standing(w record.Member) record.Standing {
+	switch {
+	case v.drained[w.Node] && !(v.drainWaits && w.Serves && w.Compares && !w.Failing):
+		return record.Drained
+	case v.unreachable[w.Node]:
+		return record.Unreachable
+	case w.Failing:
+		return record.Failing
+	case w.Untried:
+		return record.Untried
+	}
+	return record.Good
+}
+
+// Members returns all workers in the group, oldest first.
+func (v *View) Members() []record.Member { return v.members }
+
+// Oldest returns the member that plans, zero if there is none.
+func (v *View) Oldest() record.Member {
+	if len(v.members) == 0 {
+		return record.Member{}
+	}
+	return v.members[0]
+}
+
+// Plan returns the last plan that the worker has seen, nil if none. It stays when its planner has gone.
+func (v *View) Plan() *record.Plan { return v.plan }
+
+// IsPlanner reports whether this worker is the oldest.
+func (v *View) IsPlanner() bool { return v.Oldest().ID == v.self }
+
+// IsDrained reports whether a drain keeps shards from this worker.
+func (v *View) IsDrained() bool { return v.isDrained }
+
+// IsUnreachable reports whether the others cannot call this worker's node.
+func (v *View) IsUnreachable() bool { return v.unreachable[v.node] }
+
+// PendingReports reports whether the members name other unreachable nodes than those in effect, and since
+// when they have named the same ones.
+func (v *View) PendingReports() (since time.Time, ok bool) {
+	return v.reportedAt, !maps.Equal(v.reported, v.unreachable)
+}
+
+// ProbeTargets returns the nodes whose message ports this worker checks.
+func (v *View) ProbeTargets() []string { return v.targets }
+
+// Peers returns the other workers that want shards: they use the set's count, and are not leaving.
+func (v *View) Peers() (peers []rules.Peer) {
+	for _, w := range v.members {
+		if v.isPeer(w) {
+			peers = append(peers, rules.Peer{Worker: w.Worker, Good: v.isGood(w), Planned: v.shares[w.ID]})
+		}
+	}
+	return peers
+}
+
+// HasProvenPeer reports whether a peer has loaded shards that run well.
+func (v *View) HasProvenPeer() bool {
+	return v.anyPeer(func(w record.Member) bool { return w.Serves && !w.Failing && (w.Loads || w.Handles) })
+}
+
+// HasUndrainedPeer reports whether a peer could take over this worker's shards.
+func (v *View) HasUndrainedPeer() bool {
+	return v.anyPeer(func(w record.Member) bool { return !v.drained[w.Node] })
+}
+
+// IsGoodPeerFor reports whether the worker with this ID is a good peer on which a shard has not failed.
+func (v *View) IsGoodPeerFor(id uint64, index int) bool {
+	return v.anyPeer(func(w record.Member) bool { return w.ID == id && v.isGood(w) && !w.Failed.Has(index) })
+}
+
+func (v *View) anyPeer(match func(record.Member) bool) bool {
+	return slices.ContainsFunc(v.members, func(w record.Member) bool { return v.isPeer(w) && match(w) })
+}
+
+func (v *View) isPeer(w record.Member) bool { return w.ID != v.self && v.wantsShards(w) }
+
+func (v *View) isGood(w record.Member) bool { return v.Standing(w) == record.Good }
+
+func (v *View) wantsShards(w record.Member) bool { return w.Count == v.count && !w.Leaving }

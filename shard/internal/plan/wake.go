@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+)
+
+// Earliest returns the first of these times. The zero time means never.
+func Earliest(times ...time.Time) (first time.Time) {
+	for _, t := range times {
+		if !t.IsZero() && (first.IsZero() || t.Before(first)) {
+			first = t
+		}
+	}
+	return first
+}
+
+// Extend allows for late nodes at the end of a time-out (S22). If the result is after now, the time-out
+// goes on, and the caller must ask again at that time: the allowance can change.
+func Extend(end time.Time, allowance time.Duration, now time.Time) time.Time {
+	if now.Before(end) {
+		return end
+	}
+	return Earliest(end.Add(allowance), now.Add(late.Recheck))
+}
+
+// upcoming returns t if that is after now, and otherwise the zero time.
+func upcoming(t, now time.Time) time.Time {
+	if t.After(now) {
+		return t
+	}
+	return time.Time{}
+}
+
+// hasCome reports whether it is t or later. The zero time never comes.
+func hasCome(t, now time.Time) bool { return !t.IsZero() && !now.Before(t) }

@@ -1,0 +1,21 @@
+package shard
+
+import (
+	"time"
+
+	"github.com/kith-go/kith/shard/internal/plan"
+)
+
+// Each step of a localMember that waits for a time returns it as wake, and otherwise the zero time.
+// localMember.run sets one timer, for the earliest.
+
+// passed reports whether it is t or later.
+func passed(t time.Time) bool { return !time.Now().Before(t) }
+
+// extend is plan.Extend for a time-out that allows for late nodes on so many hops.
+func (m *Manager) extend(end time.Time, hops int) time.Time {
+	if !passed(end) { // saves asking the meter
+		return end
+	}
+	return plan.Extend(end, m.late.Allow(0, hops), time.Now())
+}
