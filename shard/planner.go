@@ -32,7 +32,6 @@ func (m *localMember) nextPlan() (p *record.Plan, wake time.Time) {
 		return m.writer.plan, until
 	}
 	m.planner.refusal = ""
-	defer func() { wake = plan.Earliest(wake, m.checkProgress()) }()
 
 	facts := plan.Facts{
 		Leaving: m.isLeaving(),
@@ -50,7 +49,7 @@ func (m *localMember) nextPlan() (p *record.Plan, wake time.Time) {
 	if err != nil {
 		return m.view.Plan(), decision.Wake // the session ends, too
 	}
-	m.review()
+
 	input := plan.Input{
 		Content:       content,
 		Set:           m.set.name,
