@@ -114,7 +114,7 @@ func (f Facts) localKey(l Local) Key {
 	}
 
 	for _, run := range f.Runs {
-		if key := f.keyAt(run.Record.KeyFile, "a node has used it in its last run"); key.IsKey && agree(run.Record.Copy, abs(l.List.Path)) {
+		if key := f.keyAt(run.Record.KeyFile, "a node has used it in its last run"); key.IsKey && agree(run.Record.Copy, f.WorkDir.abs(l.List.Path)) {
 			return key
 		}
 	}

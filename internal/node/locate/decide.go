@@ -81,6 +81,8 @@ type Decision struct {
 
 	// Warnings are for the log.
 	Warnings []Warning
+
+	workDir WorkDir
 }
 
 // Warning is a log message and its attributes.
@@ -94,7 +96,9 @@ func (d *Decision) warn(message string, attrs ...any) {
 }
 
 // Decide chooses the list, the key, the entry and the state directory, in this order. It does no
-// I/O. Errors match [ErrNoPeers] or [ErrNoMatchingPeer], or are those of files.
+// I/O; a node that starts calls it through [Resolve].
+//
+// Errors match [ErrNoPeers] or [ErrNoMatchingPeer], or are those of files.
 func Decide(f Facts) (Decision, error) {
 	d, err := f.chooseList()
 	if err != nil || d.Ask == AskServer {
@@ -104,7 +108,7 @@ func Decide(f Facts) (Decision, error) {
 		d.warn("no usable peers list: starting with that of the last run", "path", d.File.Path, "error", d.Fault)
 	}
 
-	d.Cluster = f.Cluster
+	d.Cluster, d.workDir = f.Cluster, f.WorkDir
 	f.chooseKey(&d)
 	switch {
 	case f.Observer:
@@ -160,12 +164,12 @@ func (f Facts) settle(d *Decision, named bool) error {
 
 // owner returns what a node with this list records, except for its entry.
 func (f Facts) owner(d Decision, list *peers.Peers) statedir.Node {
-	n := statedir.Node{Cluster: f.label(list), Key: fingerprint(d.Key.Key), Peers: abs(d.File.Path)}
+	n := statedir.Node{Cluster: f.label(list), Key: fingerprint(d.Key.Key), Peers: f.WorkDir.abs(d.File.Path)}
 	if d.Source == FromServer {
-		n.Server, n.Record.Origin, n.Record.Copy = f.serverID(), f.origin(), abs(d.Copy.Path)
+		n.Server, n.Record.Origin, n.Record.Copy = f.serverID(), f.origin(), f.WorkDir.abs(d.Copy.Path)
 	}
 	if f.GivenKey == nil && !d.Key.Key.IsZero() {
-		n.Record.KeyFile = abs(d.Key.Path)
+		n.Record.KeyFile = f.WorkDir.abs(d.Key.Path)
 	}
 	n.Record.Named, n.Record.Search = f.Named != "", f.searchID()
 	n.Record.LabelSet = n.Cluster != label(list)
@@ -176,7 +180,7 @@ func (f Facts) owner(d Decision, list *peers.Peers) statedir.Node {
 func (d Decision) ObserverRecord() statedir.Node {
 	n := d.Owner
 	if n.Key = fingerprint(d.Key.Key); n.Record.KeyFile != "" {
-		n.Record.KeyFile = abs(d.Key.Path)
+		n.Record.KeyFile = d.workDir.abs(d.Key.Path)
 	}
 	return n
 }

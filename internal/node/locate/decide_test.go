@@ -132,7 +132,7 @@ func injure(m *machine, s service, fault string) {
 		m.do("server /list down")
 	case fault == "older release":
 		for dir, run := range m.runs {
-			if !run.used("/etc/peers.json") { // it would not have found that
+			if run.Peers != abs("/etc/peers.json") { // it would not have found that
 				run.Record = statedir.Record{}
 				m.runs[dir] = run
 			}

@@ -4,6 +4,7 @@
 // [Survey] reads the environment and the candidate files. [Decide] turns these [Facts] into a
 // [Decision] without I/O, and gives the reason for each answer. If the list has to come from a
 // server or a member, the caller asks that, adds the reply to the facts, and calls Decide again.
+// [Resolve] does the same for the locks of state directories.
 //
 // Several services may search the same places. [Compare] says whether two lists describe one
 // cluster. A node records its answers with its state (see statedir.Record), and the record replaces
@@ -26,5 +27,6 @@
 //   - A state directory belongs to the node with the same label. Without labels, the same key or peers
 //     file decides.
 //
-// testdata/setups has the decisions for each known way to run kith.
+// mine.go has the tests for ownership side by side, and testdata/setups the decisions for each known
+// way to run kith.
 package locate

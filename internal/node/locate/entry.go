@@ -33,7 +33,10 @@ func (id Identity) matches(list *peers.Peers) (found []*peers.Peer, by string) {
 	if found = byHost(list, id.Advertise); len(found) > 0 {
 		return found, "the address of Config.Advertise"
 	}
-	if found = list.Local(id.Hostname); len(found) > 0 {
+	if id.Hostname != "" { // or Local would ask the system
+		found = list.Local(id.Hostname)
+	}
+	if len(found) > 0 {
 		return found, "this host's name"
 	}
 	return byAddress(list, id.Addresses), "an address of this host"

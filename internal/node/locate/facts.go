@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -55,6 +56,7 @@ type Identity struct {
 // Facts are all that [Decide] knows. Copies share their maps and slices, which never change.
 type Facts struct {
 	Settings
+	WorkDir WorkDir
 
 	// Named is the peers file that a setting names, "" if the node searches for one.
 	Named string
@@ -63,6 +65,8 @@ type Facts struct {
 	// has only a server.
 	Places        []string
 	Last, Default string
+	// Shown are Places and Last as a log may show them.
+	Shown []string
 	// Found is the first of Places that exists. If it is "", Missing says so.
 	Found   string
 	Missing error
@@ -89,14 +93,37 @@ type Facts struct {
 	Unowned []string
 	// Elsewhere are the state directories in default places that this node does not search.
 	Elsewhere []Run
-	// InUse reports whether a process has a state directory. Survey cannot answer that in advance,
-	// because the attempt would disturb a node that is starting.
-	InUse func(dir string) bool
+	// InUse says whether a process has a state directory, for those that were probed. Survey probes
+	// none, because the attempt would disturb a node that is starting; see [Resolve].
+	InUse map[string]bool
 
 	// Served is the reply of the list server, and Joined that of a member. Each is nil until the
 	// caller has asked.
 	Served *Served
 	Joined *Joined
+
+	unprobed *[]string // collects what isInUse has assumed; may be nil
+}
+
+// WorkDir is the working directory of the process, "" if that is unknown.
+type WorkDir string
+
+// abs returns the path as a state directory records it: relative paths of two projects may be equal.
+// It is filepath.Abs without I/O, and keeps a path that it cannot complete.
+func (w WorkDir) abs(path string) string {
+	dir := string(w)
+	drive, ownDrive := filepath.VolumeName(path), filepath.VolumeName(dir) // "" except on Windows
+	rest := path[len(drive):]
+
+	switch {
+	case filepath.IsAbs(path):
+		return filepath.Clean(path)
+	case path == "" || dir == "" || drive != "" && !strings.EqualFold(drive, ownDrive):
+		return path
+	case rest != "" && os.IsPathSeparator(rest[0]):
+		return filepath.Clean(ownDrive + rest)
+	}
+	return filepath.Join(dir, rest)
 }
 
 // File is a peers file, or a copy of a server's list.
@@ -158,13 +185,26 @@ func (r Run) Entry(name string) *peers.Peer {
 
 func (r Run) isMember() bool { return r.ClusterID != "" }
 
-// used reports whether the run had the peers file at path.
-func (r Run) used(path string) bool { return path != "" && abs(path) == r.Peers }
-
 // lists returns the peers lists that the run has stored.
 func (r Run) lists() []*peers.Peers {
 	all := []*peers.Peers{r.Base.Read, r.Base.Proposed, r.Base.Agreed}
 	return slices.DeleteFunc(all, func(list *peers.Peers) bool { return list == nil })
+}
+
+// used reports whether the run had the peers file at path.
+func (f Facts) used(r Run, path string) bool { return path != "" && f.WorkDir.abs(path) == r.Peers }
+
+func (f Facts) anyUsed(runs []Run, path string) bool {
+	return slices.ContainsFunc(runs, func(r Run) bool { return f.used(r, path) })
+}
+
+// isInUse reports whether a process has a state directory. One that was not probed counts as free.
+func (f Facts) isInUse(dir string) bool {
+	inUse, probed := f.InUse[dir]
+	if !probed && f.unprobed != nil {
+		*f.unprobed = append(*f.unprobed, dir)
+	}
+	return inUse
 }
 
 // searchID identifies Places, which depend on the working directory and the home directory. It is ""
@@ -234,18 +274,6 @@ func digest(text string) string {
 	return fmt.Sprintf("%x", sum[:4])
 }
 
-// abs returns the path as a state directory records it: relative paths of two projects may be equal.
-func abs(path string) string {
-	if full, err := filepath.Abs(path); path != "" && err == nil {
-		return full
-	}
-	return path
-}
-
 func filter[T any](all []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })
-}
-
-func anyUsed(runs []Run, path string) bool {
-	return slices.ContainsFunc(runs, func(r Run) bool { return r.used(path) })
 }

@@ -124,7 +124,7 @@ func (f Facts) firstKey(places []string) (Key, bool) {
 // A file that is out of reach may hide the key beside it.
 func (f Facts) keepsKey(path string) bool {
 	return f.GivenKey != nil || f.fileKey(path).IsKey || !slices.ContainsFunc(f.ownRuns(), func(r Run) bool {
-		return r.used(path) && r.Key != "" && !f.Keys[r.Record.KeyFile].IsKey
+		return f.used(r, path) && r.Key != "" && !f.Keys[r.Record.KeyFile].IsKey
 	})
 }
 

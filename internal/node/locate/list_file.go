@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -60,7 +59,7 @@ func (f Facts) lastError(missing error) error {
 // wantsNoList reports whether a missing peers file was named to keep the node alone, as unit tests
 // do. A node that has run with that file and a list has only lost its copy.
 func (f Facts) wantsNoList() bool {
-	return f.Anonymous && f.PeersPath != "" && f.Found == "" && !anyUsed(f.ownRuns(), f.PeersPath)
+	return f.Anonymous && f.PeersPath != "" && f.Found == "" && !f.anyUsed(f.ownRuns(), f.PeersPath)
 }
 
 func (f Facts) placesAndLast() []string {
@@ -102,14 +101,8 @@ func (f Facts) found() Choice {
 // had another working directory.
 func (f Facts) hasFollowedLast() bool {
 	return slices.ContainsFunc(f.ownRuns(), func(r Run) bool {
-		return r.used(f.Last) && r.Record.Search != "" && (f.Name == r.Name || f.Name == "" && f.isNamed() == r.Named)
+		return f.used(r, f.Last) && r.Record.Search != "" && (f.Name == r.Name || f.Name == "" && f.isNamed() == r.Named)
 	})
-}
-
-// searchedAlike reports whether the run has recorded the same search as this node makes, and has no
-// other name. Two services like that cannot be told apart.
-func (f Facts) searchedAlike(r Run) bool {
-	return agree(r.Record.Search, f.searchID()) && (f.Name == "" || f.Name == r.Name)
 }
 
 // fromFile returns the list in a file. A member whose file is not usable takes the last valid
@@ -159,7 +152,7 @@ func (f Facts) fileError(file File) error {
 // member has recorded.
 func (f Facts) followed(first Choice) Choice {
 	found := first.Path
-	mayHaveFound := func(r Run) bool { return r.used(found) && (r.Record.IsZero() || f.searchedAlike(r)) }
+	mayHaveFound := func(r Run) bool { return f.used(r, found) && (r.Record.IsZero() || f.searchedAlike(r)) }
 	runs := filter(f.ownRuns(), func(r Run) bool {
 		return f.searchedAlike(r) && r.isMember() && r.Server == "" && r.Peers != "" && r.Base.Read != nil
 	})
@@ -168,7 +161,7 @@ func (f Facts) followed(first Choice) Choice {
 	}
 
 	run, list := runs[0], f.Files[found].List
-	i := slices.IndexFunc(f.placesAndLast(), run.used)
+	i := slices.IndexFunc(f.placesAndLast(), func(path string) bool { return f.used(run, path) })
 	if i < 0 || run.FileGone || Compare(list, run.Base.Read) == Mine {
 		return first
 	}
@@ -201,7 +194,7 @@ func (f Facts) withoutFile() (Decision, error) {
 	}
 
 	for _, path := range f.followable() {
-		if list := f.lastList(path); list != nil && anyUsed(f.Runs, path) {
+		if list := f.lastList(path); list != nil && f.anyUsed(f.Runs, path) {
 			file := Choice{path, "the node has used it in its last run"}
 			return Decision{Source: FromFile, File: file, List: list, Fault: fmt.Errorf("%s: %w", path, fs.ErrNotExist)}, nil
 		}
@@ -239,7 +232,7 @@ func (f Facts) sign() string {
 		return "there is a cluster key, " + key.Path
 	}
 	for _, run := range f.Runs {
-		if agree(run.Name, f.Name) || slices.ContainsFunc(f.followable(), run.used) {
+		if agree(run.Name, f.Name) || slices.ContainsFunc(f.followable(), func(path string) bool { return f.used(run, path) }) {
 			return fmt.Sprintf("there is the state directory %s of a cluster", run.Dir)
 		}
 	}
@@ -261,13 +254,8 @@ func (f Facts) standalone() (Decision, error) {
 	}
 	self.Port = 0 // chosen by the system
 
-	var places []string
-	for _, path := range f.placesAndLast() {
-		places = append(places, redact.Value(path))
-	}
-
 	d := Decision{Source: Standalone, List: list, File: Choice{Reason: "there is none, so the node is standalone"}}
-	d.warn("no peers file: starting standalone, a cluster of one on loopback", "looked_in", places)
+	d.warn("no peers file: starting standalone, a cluster of one on loopback", "looked_in", f.Shown)
 	if last, exists := f.Files[f.Last]; exists {
 		d.warn("ignoring a peers file that is not usable or does not list this node", "path", f.Last, "error", last.Err)
 	}

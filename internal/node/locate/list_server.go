@@ -55,9 +55,9 @@ func (f Facts) home() string {
 	if len(runs) == 0 {
 		runs = f.ownRuns()
 	}
-	refused, foundIsUsed := f.Files[f.Found].Refused, anyUsed(runs, f.Found)
+	refused, foundIsUsed := f.Files[f.Found].Refused, f.anyUsed(runs, f.Found)
 	beganWithout := slices.ContainsFunc(runs, func(r Run) bool {
-		return r.used(f.Default) && (r.Server == f.serverID() || r.Server != "" && !foundIsUsed)
+		return f.used(r, f.Default) && (r.Server == f.serverID() || r.Server != "" && !foundIsUsed)
 	})
 	if beganWithout || refused && !foundIsUsed {
 		return f.Default
@@ -73,7 +73,7 @@ func (f Facts) startsWithout(found string) bool {
 	if home == found && !f.Observer {
 		return f.lastList(found) != nil && f.keepsKey(found)
 	}
-	return hasCopy || anyUsed(runs, home)
+	return hasCopy || f.anyUsed(runs, home)
 }
 
 // Copies returns the files that may hold the copy of the server's list, the preferred one first.
@@ -105,49 +105,8 @@ func (f Facts) Copies(answer *peers.Peers) (paths []string) {
 // mayReplace reports whether a node with a server may write its copy to a file of its cluster. Other
 // programs may own /etc/peers.json, so only a node that has recorded it as its copy writes it.
 func (f Facts) mayReplace(path string) bool {
-	recorded := func(r Run) bool { return r.Record.Copy == abs(path) }
+	recorded := func(r Run) bool { return r.Record.Copy == f.WorkDir.abs(path) }
 	return path != f.Last || path == f.Found || slices.ContainsFunc(f.serverRuns(), recorded)
-}
-
-// judge says whether the valid file at path describes the cluster of a node with a server. It uses
-// the best evidence that the node has. answer is nil until the server has answered.
-func (f Facts) judge(path string, answer *peers.Peers) Verdict {
-	list, known := f.Files[path].List, f.knownLists()
-	same := func(own *peers.Peers) bool { return Compare(list, own) == Mine }
-	fits := func(r Run) bool { return slices.ContainsFunc(r.lists(), same) || f.hasMoved(r, path) }
-
-	// These runs are of this node before its URL changed, or of another service.
-	likely := filter(f.ownRuns(), func(r Run) bool { return r.used(f.home()) && len(r.lists()) > 0 })
-
-	switch {
-	case same(answer) || slices.ContainsFunc(known, same) || slices.ContainsFunc(f.certainRuns(), fits):
-		return Mine
-	case len(known) > 0:
-		return Foreign
-	case answer != nil && (f.IsListed(answer) || answer.CheckOverlap(list) == nil):
-		return Foreign // the node can run with the answer, or the answer would replace the file
-	case slices.ContainsFunc(likely, fits):
-		return Mine
-	case answer != nil || len(likely) > 0 || f.contradicts(path):
-		return Foreign
-	}
-	return Unknown
-}
-
-// hasMoved reports whether the file at path has the list of the run with new addresses for all
-// peers. Another cluster may have the same names and ports. So the run's entry must now have an
-// address of this machine, or the file must be the run's recorded copy.
-func (f Facts) hasMoved(r Run, path string) bool {
-	list := f.Files[path].List
-	if r.Base.Read == nil || !mayHaveMoved(list, r.Base.Read) {
-		return false
-	}
-
-	before := r.Entry(r.Name)
-	if now, err := list.Get(r.Name); err == nil && before != nil && f.hasAddress(now) {
-		return now.Control() == before.Control()
-	}
-	return f.copyOf(r) == abs(path) && !f.hasAddress(before)
 }
 
 // copyOf returns the preferred copy of a run with a server. Without a record, that is the peers file
@@ -168,11 +127,4 @@ func (f Facts) knownLists() (lists []*peers.Peers) {
 		lists = append(lists, private)
 	}
 	return lists
-}
-
-// contradicts reports whether the node is configured with another label or key than the valid peers
-// file at path has.
-func (f Facts) contradicts(path string) bool {
-	beside := fingerprint(f.Keys[keyBeside(path)].Key)
-	return conflict(f.Cluster, label(f.Files[path].List)) || f.isOtherKey(beside)
 }

@@ -133,7 +133,6 @@ func (m *machine) survey(settings []string) Facts {
 		Keys:        m.keys,
 		Parent:      abs(cmp.Or(set["state"], "/var/lib/kith")),
 		ParentIsSet: set["state"] != "",
-		InUse:       func(string) bool { return false },
 	}
 	if f.Dir != "" || f.Observer {
 		f.ClusterSign = "a setting"

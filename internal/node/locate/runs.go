@@ -15,10 +15,6 @@ func (f Facts) ownRuns() []Run {
 	return filter(f.Runs, func(r Run) bool { return (r.Name != "" || r.Server != "") && !f.isNeighbour(r) })
 }
 
-func (f Facts) isNeighbour(r Run) bool {
-	return f.Dir == "" && (conflict(f.Cluster, r.Cluster) || f.isOtherKey(r.Key))
-}
-
 // certainRuns returns the runs of the cluster of a node with a server.
 func (f Facts) certainRuns() []Run {
 	return filter(f.ownRuns(), func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() })
@@ -46,9 +42,9 @@ func (f Facts) lastList(path string) *peers.Peers {
 	}
 
 	// Several services may have found the same file.
-	runs := filter(f.Runs, func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() && (r.used(path) || f.URL != "") })
+	runs := filter(f.Runs, func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() && (f.used(r, path) || f.URL != "") })
 	if len(runs) == 0 {
-		runs = filter(f.ownRuns(), func(r Run) bool { return r.used(path) })
+		runs = filter(f.ownRuns(), func(r Run) bool { return f.used(r, path) })
 	}
 
 	var found []*peers.Peers
@@ -96,7 +92,7 @@ func (f Facts) formerRun(key clusterkey.Key) Run {
 		unnamed := filter(f.Runs, func(r Run) bool {
 			return !r.Named && agree(r.Key, fingerprint(each)) && !conflict(r.Cluster, f.Cluster)
 		})
-		if !f.isNamed() && len(unnamed) == 1 && !f.InUse(unnamed[0].Dir) {
+		if !f.isNamed() && len(unnamed) == 1 && !f.isInUse(unnamed[0].Dir) {
 			return unnamed[0]
 		}
 	}

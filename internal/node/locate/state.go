@@ -40,7 +40,7 @@ func (l LeftBehind) Exists() bool { return l.Dir != "" && exists(l.Dir) }
 func (f Facts) chooseDir(d *Decision) {
 	switch {
 	case f.Dir != "":
-		d.Dir = Choice{abs(f.Dir), cmp.Or(d.Dir.Reason, "Config.Dir (--dir) names it")}
+		d.Dir = Choice{f.WorkDir.abs(f.Dir), cmp.Or(d.Dir.Reason, "Config.Dir (--dir) names it")}
 		d.DirErr = f.checkDir(*d)
 		if run, ok := f.portHolder(f.Elsewhere, d.Owner); ok && f.runIn(f.Dir).Name == "" {
 			d.LeftBehind = LeftBehind{Dir: run.Dir, Deliberate: true}
@@ -102,65 +102,6 @@ func (f Facts) existingDir(d Decision) (Choice, error) {
 		return Choice{}, unclear(changed[i], differences(changed[i], self))
 	}
 	return Choice{}, nil
-}
-
-// sameCluster reports whether two nodes seem to belong to the same cluster: by its label if both have
-// one, else by the key or the peers file, else by the address. Earlier releases use the same rule.
-func sameCluster(a, b statedir.Node) bool {
-	switch {
-	case a.Cluster != "" && b.Cluster != "":
-		return a.Cluster == b.Cluster
-	case port(a) != port(b) && a.Server != b.Server && (a.Cluster != b.Cluster || a.Key != b.Key):
-		return false // one node does not change all of that at once
-	case agree(a.Key, b.Key):
-		return true
-	case a.Peers != "" || b.Peers != "":
-		return a.Peers == b.Peers
-	}
-	return a.Address == b.Address
-}
-
-// hadPort reports whether a run may be this node's because it had its control port, which two
-// services cannot share.
-func (f Facts) hadPort(r Run, self statedir.Node) bool {
-	// Projects with peers files of their own take turns on one port of the loopback interface.
-	if r.hasOtherFile(self) && isLoopback(self) {
-		return false
-	}
-	if r.Address == self.Address {
-		return true
-	}
-
-	// With another address, it may be a second node on loopback, or in a container.
-	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.InUse(r.Dir)
-}
-
-// replaces reports whether the node seems to begin a new cluster at the port of the run: the run is of
-// another cluster, or has only a port on loopback in common with it.
-func (d Decision) replaces(r Run) bool {
-	return r.isOtherCluster(d.Owner) || isLoopback(d.Owner) && !r.FileGone && !continues(r.Node, d)
-}
-
-// isOtherCluster reports whether the run had another label than self, and also another key or a peers
-// file of its own.
-func (r Run) isOtherCluster(self statedir.Node) bool {
-	if r.hasOtherFile(self) {
-		return r.Cluster != self.Cluster && !sameCluster(r.Node, self)
-	}
-	return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key)
-}
-
-// hasOtherFile reports whether the run had another peers file than self, which still exists.
-func (r Run) hasOtherFile(self statedir.Node) bool {
-	return conflict(r.Peers, self.Peers) && !r.FileGone
-}
-
-// continues reports whether the node still has the address of a former owner, and its key or,
-// without another key, the source of its list.
-func continues(former statedir.Node, d Decision) bool {
-	self := d.Owner
-	sameSource := agree(former.Peers, self.Peers) || agree(former.Server, self.Server)
-	return former.Address == self.Address && (hasFingerprint(d.Key.Key, former.Key) || sameSource && !conflict(former.Key, self.Key))
 }
 
 // portHolder returns the first run of a member that may be this node's because of its port.

@@ -25,10 +25,10 @@ import (
 // changes nothing, and blocks for the disk. What it cannot read is among the facts.
 func Survey(s Settings, files disk.FS) Facts { return survey(s, files, true) }
 
-// survey is Survey if a node starts. Otherwise it leaves alone what a node needs for its start: keys in
-// pipes, which can be read only once, and the locks of state directories.
+// survey is Survey if a node starts. Otherwise it leaves alone the keys in pipes, which can be read
+// only once.
 func survey(s Settings, files disk.FS, starts bool) Facts {
-	f := Facts{Settings: s, GivenKey: readGivenKey(s.Key, starts), InUse: func(dir string) bool { return starts && isLocked(files, dir) }}
+	f := Facts{Settings: s, GivenKey: readGivenKey(s.Key, starts)}
 	if s.Peers == nil {
 		f.search()
 		f.Keys = f.readKeys(starts)
@@ -45,6 +45,9 @@ func (f Facts) Refresh(files disk.FS) Facts {
 
 // RefreshFiles returns the facts with the present content of the peers files.
 func (f Facts) RefreshFiles() Facts {
+	dir, _ := os.Getwd() // "" if it was deleted
+	f.WorkDir = WorkDir(dir)
+
 	paths := append(slices.Clone(f.Places), f.Last)
 	if f.URL != "" {
 		paths = append(paths, f.privateCopy(f.serverID()), f.sharedCopy())
@@ -87,6 +90,10 @@ func (f *Facts) search() {
 		}
 	}
 
+	for _, path := range f.placesAndLast() {
+		f.Shown = append(f.Shown, redact.Value(path)) // this looks at the disk
+	}
+
 	if errors.Is(err, fs.ErrNotExist) {
 		f.Found, f.Missing = "", err
 	} else if failed, ok := errors.AsType[*fs.PathError](err); ok { // there may be a file out of reach
@@ -95,6 +102,14 @@ func (f *Facts) search() {
 }
 
 func lastPlace() string { return filepath.Join(string(filepath.Separator), "etc", fileName) }
+
+// abs is filepath.Abs, but keeps "" and a path that it cannot complete.
+func abs(path string) string {
+	if full, err := filepath.Abs(path); path != "" && err == nil {
+		return full
+	}
+	return path
+}
 
 func exists(path string) bool {
 	_, err := os.Stat(path)
@@ -259,14 +274,6 @@ func readRun(files disk.FS, dir statedir.Dir) Run {
 		ClusterID: raftnode.ClusterIn(files, dir.Path),
 		FileGone:  dir.Owner.Peers != "" && !exists(dir.Owner.Peers),
 	}
-}
-
-func isLocked(files disk.FS, dir string) bool {
-	lock, err := files.Lock(filepath.Join(dir, "lock"))
-	if err == nil {
-		lock.Close()
-	}
-	return err != nil
 }
 
 // StateParents returns the directories that may have the state directories of this user's nodes,

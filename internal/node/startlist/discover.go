@@ -30,7 +30,7 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 		}
 
 		// The cluster may need this node's vote, if the node has recorded a list meanwhile.
-		if d, err = locate.Decide(facts.Refresh(self.Host.FS)); err != nil {
+		if d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS); err != nil {
 			return nil, false, err
 		}
 	}
@@ -59,7 +59,7 @@ func (cfg Config) discover(ctx context.Context, facts locate.Facts, former locat
 
 // record saves facts.Joined in the state directory that the node has with that list.
 func record(facts locate.Facts, self *endpoint.Config) error {
-	d, err := locate.Decide(facts)
+	d, err := locate.Resolve(facts, self.Host.FS)
 	if err = cmp.Or(err, d.DirErr); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/peers"
@@ -50,7 +51,7 @@ type Lists struct {
 // member, and Open blocks until then or until ctx ends. It completes self with what it learns.
 func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error) {
 	facts := locate.Survey(cfg.Settings, self.Host.FS)
-	d, err := locate.Decide(facts)
+	d, err := locate.Resolve(facts, self.Host.FS)
 
 	// Other nodes of this machine may start while this one waits, so it looks at the disk again.
 	var syncer *peers.Syncer
@@ -59,12 +60,12 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 			return Lists{}, err
 		}
 		facts.Served = ask(ctx, syncer)
-		d, err = locate.Decide(facts.Refresh(self.Host.FS))
+		d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS)
 
 		// A copy shortens the first attempt, but this node cannot start with it.
 		if facts.Served.Err != nil && errors.Is(err, locate.ErrNoMatchingPeer) {
 			facts.Served = ask(ctx, syncer)
-			d, err = locate.Decide(facts.Refresh(self.Host.FS))
+			d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS)
 		}
 	}
 	discovered := false
@@ -72,7 +73,7 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 		if facts.Joined, discovered, err = cfg.discoverOrJoin(ctx, facts, d, self); err != nil {
 			return Lists{}, err
 		}
-		d, err = locate.Decide(facts.Refresh(self.Host.FS))
+		d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS)
 	}
 
 	for _, w := range d.Warnings {
@@ -101,14 +102,19 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 }
 
 // copies implements peers.PathChooser.
-type copies struct{ facts locate.Facts }
+type copies struct {
+	facts locate.Facts
+	files disk.FS
+}
 
 // Paths implements peers.PathChooser.
-func (c copies) Paths(answer *peers.Peers) []string { return c.facts.RefreshFiles().Copies(answer) }
+func (c copies) Paths(answer *peers.Peers) []string {
+	return locate.ResolveCopies(c.facts.RefreshFiles(), c.files, answer)
+}
 
 // newSyncer returns a Syncer for the node's server, with the newest copy of its list.
 func (cfg Config) newSyncer(facts locate.Facts, self *endpoint.Config) (*peers.Syncer, error) {
-	if paths := facts.Copies(nil); facts.Named == "" && len(paths) > 0 {
+	if paths := locate.ResolveCopies(facts, self.Host.FS, nil); facts.Named == "" && len(paths) > 0 {
 		if dir := filepath.Dir(paths[len(paths)-1]); safefile.CheckLinks(dir) == nil {
 			_ = self.Host.FS.MkdirAll(dir) // with the mode of a state directory; the Syncer reports a failure
 		}
@@ -118,7 +124,7 @@ func (cfg Config) newSyncer(facts locate.Facts, self *endpoint.Config) (*peers.S
 		URL:          facts.URL,
 		APIKey:       facts.APIKey,
 		APIKeySource: "$PEERS_SYNC_APIKEY",
-		Paths:        copies{facts},
+		Paths:        copies{facts, self.Host.FS},
 		Client:       cfg.Client,
 		Logger:       self.Log,
 	})

@@ -1,0 +1,43 @@
+package locate
+
+import (
+	"path/filepath"
+
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/peers"
+)
+
+// Resolve is [Decide] for a node that starts. It probes the locks of those state directories on which
+// the decision depends, and of no others. It blocks for the disk.
+func Resolve(f Facts, files disk.FS) (d Decision, err error) {
+	probeFor(f, files, func(f Facts) { d, err = Decide(f) })
+	return d, err
+}
+
+// ResolveCopies is like [Resolve], for [Facts.Copies].
+func ResolveCopies(f Facts, files disk.FS, answer *peers.Peers) (paths []string) {
+	probeFor(f, files, func(f Facts) { paths = f.Copies(answer) })
+	return paths
+}
+
+// probeFor calls decide until that needs no more than Facts.InUse has. It probes one directory at a
+// time, because the answer may make the next one irrelevant.
+func probeFor(f Facts, files disk.FS, decide func(Facts)) {
+	f.InUse = make(map[string]bool)
+	for {
+		var unprobed []string
+		f.unprobed = &unprobed
+		if decide(f); unprobed == nil {
+			return
+		}
+		f.InUse[unprobed[0]] = isLocked(files, unprobed[0])
+	}
+}
+
+func isLocked(files disk.FS, dir string) bool {
+	lock, err := files.Lock(filepath.Join(dir, "lock"))
+	if err == nil {
+		lock.Close()
+	}
+	return err != nil
+}
