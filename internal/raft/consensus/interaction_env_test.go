@@ -38,6 +38,8 @@ type env struct {
 	candidate atomic.Uint64 // Raft ID
 	// supports has the feature level in the handshakes of nodes that pose as earlier releases.
 	supports map[string]uint64
+	// configure changes the configuration of each node that starts. It may be nil.
+	configure func(*Config)
 
 	calls   []*envCall // that were not reported as finished yet
 	callers sync.WaitGroup
@@ -124,6 +126,9 @@ func (e *env) start(n *envNode) {
 		SegmentBytes:  64 << 10,
 		SnapshotBytes: 32 << 10,
 		TrailBytes:    4 << 10,
+	}
+	if e.configure != nil {
+		e.configure(&cfg)
 	}
 
 	if n.id == 0 {

@@ -14,7 +14,7 @@ import (
 
 // A program that keeps its processors busy makes its node late on each hop (S22). Reports tell the
 // other nodes how late, and how slow links and disks are. Time-outs allow for the first, and sessions
-// stretch for both.
+// stretch for both. Package session describes the way from these delays to a TTL.
 
 // hop returns what one hop between this node and the voters can cost. It does not need raftMu.
 func (f *facts) hop() time.Duration { return max(f.late.Peak(), f.late.Reported().Voters) }

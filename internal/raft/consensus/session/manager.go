@@ -1,9 +1,3 @@
-// Package session keeps sessions alive, and decides when they end (S11). [Manager] is the side of
-// the holders, on each node. [Leases] is the side of the leader.
-//
-// The deadlines of sessions are not in the log. The leader keeps them by its own clock, and confirms
-// a renewal only after a majority has confirmed that it still leads. The holder counts from when it
-// sent the renewal. Clocks run through suspend, and may be wrong by [ClockError].
 package session
 
 import (
