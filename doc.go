@@ -14,12 +14,33 @@
 //	}
 //	_, err = node.KV().Set(ctx, "greeting", []byte("hello"))
 //
+// Most programs set no more than these fields of [Config]:
+//
+//   - Name is this node's name in the peers list.
+//   - PeersPath is the file with that list.
+//   - Join is the address of a member, for a node without that file.
+//   - Key is the cluster key, which nodes beyond loopback need.
+//   - Dir is the directory for this node's state.
+//   - Logger receives its log.
+//
+// And they need only these calls:
+//
+//   - [Start] starts a node, [Node.Ready] waits for the cluster, and [Node.Leave] stops the node.
+//   - [Node.KV] reads, writes and watches keys.
+//   - [Node.Lock] excludes other replicas, and [Node.Group] elects a leader.
+//   - [Node.Shards] divides work among the replicas.
+//   - [Node.Handle] and [Node.Call] serve and send requests.
+//   - [Node.Publish] and [Node.Subscribe] send and receive publications.
+//   - [Node.Status] describes the cluster and its problems.
+//
+// The tutorial and the manual are at https://github.com/kith-go/kith.
+//
+// # Starting without settings
+//
 // [Start] with the zero [Config] finds the peers file (package peers describes where), finds this
 // host in it, and contacts the other peers. Without a peers file the node is standalone: a cluster
 // of one on loopback, in memory, which suits development. If the configuration shows that the node
 // belongs to a cluster, a missing file is [ErrNoPeers] instead.
-//
-// The tutorial and the manual are at https://github.com/kith-go/kith.
 //
 // # Three sources of truth
 //

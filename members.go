@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/membership"
@@ -38,6 +39,14 @@ func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] 
 func (n *Node) SetTags(tags map[string]string) error {
 	return outcome.With("set tags", "", translateClosed(n.gossip.SetTags(tags)), NotDone)
 }
+
+// EstimateRTT returns the round trip between two members, as their network coordinates estimate it.
+// Either may be this node. It sends nothing and does not block. Estimates are rough for about the
+// first minute after a start.
+//
+// The error matches membership.ErrUnknownMember, or membership.ErrNoCoordinate for a member that
+// has left or failed, has just started, or runs release 0.3.0.
+func (n *Node) EstimateRTT(a, b string) (time.Duration, error) { return n.gossip.EstimateRTT(a, b) }
 
 func translateViews(views iter.Seq2[membership.View, error]) iter.Seq2[membership.View, error] {
 	return func(yield func(membership.View, error) bool) {

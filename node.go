@@ -26,6 +26,7 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/kithtype"
@@ -33,6 +34,7 @@ import (
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/service"
 )
 
 // Version is the version of this library.
@@ -105,6 +107,11 @@ func (n *Node) Sys() remote.Replica { return n.raft }
 // KV returns the cluster's keys. Its calls wait for the cluster as [Node.Ready] does.
 func (n *Node) KV() *kv.Store { return n.kv }
 
+// newStore returns the keys of r. Values that its followers reject are problems of this node.
+func (n *Node) newStore(r replica.Replica) *kv.Store {
+	return kv.NewStore(replica.Reporting{Replica: r, AddProblems: n.AddProblems})
+}
+
 // Event returns the event with this name, which all nodes can fire and wait for.
 func (n *Node) Event(name string) *kv.Event { return n.kv.Event(name) }
 
@@ -119,6 +126,33 @@ func (n *Node) Lock(name string, options ...lock.Option) *lock.Lock {
 // the whole cluster. Its calls wait for the cluster as [Node.Ready] does.
 func (n *Node) Group(name string, options ...group.Option) *group.Group {
 	return group.NewGroup(n.queues, n.endpoint.Self.PID, name, options...)
+}
+
+// Services returns the registry with which programs announce their addresses, and find each other.
+// The instances that this node registers end with it. While one is withdrawn or not registered,
+// [Status] reports that as a problem.
+func (n *Node) Services() *service.Registry { return n.services.Registry }
+
+// Session returns the context of this node's session, which owns its ephemeral keys, locks and
+// positions in groups. If the node has no session, Session opens one, and blocks until a majority
+// has agreed or ctx ends. ctx bounds only the call.
+//
+// The returned context ends when the session may have ended, also on a node that is cut off. The
+// cluster then deletes the session's ephemeral keys. The cause is [ErrSessionEnded], or the reason
+// why the node has stopped taking part, such as [ErrClosed].
+//
+// To miss no loss, call Session first, then write the keys, and start over when the context ends.
+// A call after the write could return a later session, which does not have the keys. Give each node
+// its own keys: a write takes a key over from the session of another node.
+//
+// Errors: those of [Node.Ready], [ErrOverloaded], and [ErrSessionEnded] if the new session has
+// ended already. Once [Node.Leave] has ended the session, the error is [ErrClosed].
+func (n *Node) Session(ctx context.Context) (context.Context, error) {
+	session, err := n.queues.Session(ctx)
+	if err != nil {
+		return nil, outcome.With("open session", "", err, NotDone)
+	}
+	return session.Context, nil
 }
 
 // Ready blocks until the cluster exists, has a leader, and this node has applied all writes that

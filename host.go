@@ -1,6 +1,8 @@
 package kith
 
 import (
+	"time"
+
 	"github.com/kith-go/kith/internal/node/host"
 )
 
@@ -19,3 +21,7 @@ func (c Config) host() host.Host {
 	}
 	return host.Real(c.Network)
 }
+
+// Now returns the wall clock by which the node schedules calls and backups. It is [time.Now], unless
+// a test has changed it with kithtest's SetWallClock.
+func (n *Node) Now() time.Time { return n.host.Now() }
