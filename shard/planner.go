@@ -56,7 +56,7 @@ func (m *localMember) nextPlan() (p *record.Plan, wake time.Time) {
 		Self:          m.record(),
 		Left:          m.left,
 		Retries:       m.readRetries(facts.Last),
-		FinishesLoads: m.loads.areSignaled(),
+		LoadsSignaled: m.loads.areSignaled(),
 		RunningSets:   m.set.manager.runningSets(),
 	}
 	return m.planner.Make(decision, input, time.Now())

@@ -17,7 +17,7 @@ type Input struct {
 
 	Left          map[uint64]bool // the workers that have left in order, by ID; others that are gone have died
 	Retries       map[int]uint64  // see rules.SetFacts
-	FinishesLoads bool            // see rules.FactsOf
+	LoadsSignaled bool            // see rules.FactsOf
 	RunningSets   int             // on the planner's node
 }
 
@@ -59,7 +59,7 @@ func (in Input) setFacts(v *View, last *record.Plan) rules.SetFacts {
 	running := make(map[uint64]int)
 	for index, slots := range in.Locks {
 		if len(slots) > 0 {
-			f.Shards[index] = rules.FactsOf(record.DecodeOwner(slots[0]), in.FinishesLoads)
+			f.Shards[index] = rules.FactsOf(record.DecodeOwner(slots[0]), in.LoadsSignaled)
 			running[record.WorkerOf(slots[0])] += oneIf(f.Shards[index].Loaded)
 		}
 	}

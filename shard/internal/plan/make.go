@@ -67,7 +67,8 @@ func locate(c record.Content, p placement, before *record.Plan) (holders []int, 
 			if w, ok := indexOf[record.WorkerOf(slot)]; ok && !p.workers[w].failed.Has(i) {
 				ids = append(ids, p.workers[w].id)
 				// A failing worker does not keep a shard that has only just reached it.
-				if _, takes := takerIndexOf[record.WorkerOf(slot)]; position == 0 && (takes || p.workers[w].standing != record.Failing || len(slot.Data) > 0) {
+				_, takes := takerIndexOf[record.WorkerOf(slot)]
+				if position == 0 && (takes || p.workers[w].standing != record.Failing || len(slot.Data) > 0) {
 					holders[i] = w
 				}
 			}

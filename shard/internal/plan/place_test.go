@@ -16,6 +16,7 @@ import (
 
 // drawSet returns workers in any standing, and locks that they hold within their limits.
 func drawSet(t *rapid.T) (workers []candidate, c record.Content) {
+	standings := []record.Standing{record.Good, record.Good, record.Untried, record.Failing, record.Unreachable, record.Drained}
 	count := rapid.IntRange(1, 30).Draw(t, "count")
 	for id := range rapid.Uint64Range(1, 6).Draw(t, "workers") {
 		w := candidate{
@@ -23,7 +24,7 @@ func drawSet(t *rapid.T) (workers []candidate, c record.Content) {
 			node:     fmt.Sprint("node-", id),
 			weight:   rapid.IntRange(1, 3).Draw(t, "weight"),
 			limit:    rapid.SampledFrom([]int{0, 0, 1, 4, 9}).Draw(t, "limit"),
-			standing: rapid.SampledFrom([]record.Standing{record.Good, record.Good, record.Untried, record.Failing, record.Unreachable, record.Drained}).Draw(t, "standing"),
+			standing: rapid.SampledFrom(standings).Draw(t, "standing"),
 		}
 		if w.standing == record.Failing {
 			w.trial = rapid.IntRange(0, 2).Draw(t, "trial")

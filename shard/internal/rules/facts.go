@@ -60,10 +60,10 @@ type ShardFacts struct {
 	Loaded bool
 }
 
-// FactsOf describes the shard that has this owner. finishesLoads says that the functions of the set are
+// FactsOf describes the shard that has this owner. loadsSignaled says that the functions of the set are
 // known to call Handle or Draining. Otherwise one that is still loading may just be at work.
-func FactsOf(o record.Owner, finishesLoads bool) ShardFacts {
-	return ShardFacts{Since: o.Since, Loaded: o.Since > 0 && o.Draining == 0 && !(o.Loading && finishesLoads)}
+func FactsOf(o record.Owner, loadsSignaled bool) ShardFacts {
+	return ShardFacts{Since: o.Since, Loaded: o.Since > 0 && o.Draining == 0 && !(o.Loading && loadsSignaled)}
 }
 
 // Loss is a worker that has gone without leaving.
