@@ -32,12 +32,12 @@ func (m *Machine) Contradiction(earlier *Snapshot) error {
 	}
 
 	var err error
-	m.items.Scan(func(key string, item *Item) bool {
-		if item.Revision > settled {
+	m.items.Ascend("", func(key string, v *version) bool {
+		if v.revision > settled {
 			return true
 		}
-		if before, ok := earlier.items.Get(key); !ok || before.Revision != item.Revision || !bytes.Equal(before.Value, item.Value) {
-			err = fmt.Errorf("its key %q, of revision %d, differs from that of this node", key, item.Revision)
+		if before := earlier.items.Get(key); before == nil || before.revision != v.revision || !bytes.Equal(before.value, v.value) {
+			err = fmt.Errorf("its key %q, of revision %d, differs from that of this node", key, v.revision)
 		}
 		return err == nil
 	})

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/kith-go/kith/internal/raft/state/keytree"
 )
 
 // afterAll sorts after every character. Appended to a prefix, it follows all keys with that prefix,
@@ -17,23 +17,18 @@ type FrozenKeys struct {
 	Revision uint64
 	Time     uint64 // agreed time
 
-	items *btree.Map[string, *Item]
+	items keytree.View[version]
 }
 
 // Keys returns the current keys. It takes the same time however many there are.
 func (m *Machine) Keys() FrozenKeys {
 	m.copying.Lock()
 	defer m.copying.Unlock()
-	return FrozenKeys{Revision: m.revision, Time: m.time, items: m.items.Copy()}
+	return FrozenKeys{Revision: m.revision, Time: m.time, items: m.items.Freeze()}
 }
 
 // Get returns the key's item, or false if there is none.
-func (k FrozenKeys) Get(key string) (Item, bool) {
-	if item, ok := k.items.Get(key); ok {
-		return *item, true
-	}
-	return Item{}, false
-}
+func (k FrozenKeys) Get(key string) (Item, bool) { return getItem(&k.items, key) }
 
 // Range returns the keys that begin with prefix and are greater than after, in order.
 //
@@ -44,14 +39,14 @@ func (k FrozenKeys) Range(prefix, delimiter, after string) iter.Seq[Item] {
 	return func(yield func(Item) bool) {
 		for from, more := max(prefix, after), true; more; {
 			more = false
-			k.items.Ascend(from, func(key string, item *Item) bool {
+			k.items.Ascend(from, func(key string, v *version) bool {
 				if !strings.HasPrefix(key, prefix) {
 					return false
 				}
 
 				directory, inside := directoryOf(key, prefix, delimiter)
 				if !inside {
-					return key <= after || yield(*item)
+					return key <= after || yield(v.item(key))
 				}
 
 				from, more = directory+afterAll, directory <= after || yield(Item{Key: directory})

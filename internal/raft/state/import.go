@@ -64,13 +64,13 @@ func (m *Machine) applyImport(imp *statepb.Import) {
 		}
 	}
 	for _, key := range imp.DeletedKeys {
-		if old, ok := m.items.Get(key); ok {
-			m.replaceItem(old, nil)
+		if old, ok := m.Get(key); ok {
+			m.replaceItem(&old, nil)
 		}
 	}
 	for _, item := range imp.Items {
-		old, _ := m.items.Get(item.Key)
-		m.replaceItem(old, &Item{
+		old, _ := m.Get(item.Key)
+		m.replaceItem(&old, &Item{
 			Key:      item.Key,
 			Value:    item.Value,
 			Revision: item.Revision,

@@ -3,10 +3,11 @@ package state
 import (
 	"iter"
 
+	"github.com/kith-go/kith/internal/raft/state/keytree"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// Item is the state of one key. Items are never modified, only replaced: reading one needs no lock.
+// Item is the state of one key at some revision. It is never modified: reading one needs no lock.
 type Item struct {
 	Key      string
 	Value    []byte // read-only
@@ -16,6 +17,29 @@ type Item struct {
 	Session  uint64 // whose end deletes the key, 0: none
 }
 
+// version is an Item as the tree stores it, without its key.
+type version struct {
+	value                               []byte
+	revision, created, expires, session uint64
+}
+
+// expiry is an element of the index of keys that expire.
+type expiry struct {
+	time uint64
+	key  string
+}
+
+func (i *Item) version() version {
+	return version{i.Value, i.Revision, i.Created, i.Expires, i.Session}
+}
+
+func (v *version) item(key string) Item {
+	return Item{key, v.value, v.revision, v.created, v.expires, v.session}
+}
+
+// exists reports false for nil and for an item without a revision. Both stand for an absent key.
+func (i *Item) exists() bool { return i != nil && i.Revision != 0 }
+
 func (i *Item) size() int64 { return int64(len(i.Key)+len(i.Value)) + itemOverhead }
 
 // deleted returns the change that records the key's deletion.
@@ -24,9 +48,11 @@ func (i *Item) deleted(kind statepb.Change_Kind, revision uint64) Change {
 }
 
 // Get returns the key's item, or false if there is none. It does not allocate.
-func (m *Machine) Get(key string) (Item, bool) {
-	if item, ok := m.items.Get(key); ok {
-		return *item, true
+func (m *Machine) Get(key string) (Item, bool) { return getItem(&m.items.View, key) }
+
+func getItem(items *keytree.View[version], key string) (Item, bool) {
+	if v := items.Get(key); v != nil {
+		return v.item(key), true
 	}
 	return Item{}, false
 }
@@ -42,37 +68,37 @@ func (m *Machine) Range(prefix, after string) iter.Seq[Item] {
 
 // NextExpiry returns the agreed time at which the next key expires, or false if none does.
 func (m *Machine) NextExpiry() (agreed uint64, ok bool) {
-	if item, ok := m.expiring.Min(); ok {
-		return item.Expires, true
+	if next, ok := m.expiring.Min(); ok {
+		return next.time, true
 	}
 	return 0, false
 }
 
-// replaceItem replaces old by new in the state and its indexes; nil means absent.
+// replaceItem replaces old by new in the state and its indexes. One of them may be absent.
 func (m *Machine) replaceItem(old, new *Item) {
-	if new == nil {
+	if !new.exists() {
 		m.items.Delete(old.Key)
 	} else {
-		m.items.Set(new.Key, new)
+		*m.items.Put(new.Key) = new.version()
 	}
 	m.indexItem(old, new)
 }
 
 // indexItem updates the indexes and the quota after new has replaced old in the tree.
 func (m *Machine) indexItem(old, new *Item) {
-	if old != nil {
+	if old.exists() {
 		m.keyBytes -= old.size()
 		if old.Expires != 0 {
-			m.expiring.Delete(old)
+			m.expiring.Delete(expiry{old.Expires, old.Key})
 		}
 		if s, ok := m.sessions.Get(old.Session); ok {
 			delete(s.keys, old.Key)
 		}
 	}
-	if new != nil {
+	if new.exists() {
 		m.keyBytes += new.size()
 		if new.Expires != 0 {
-			m.expiring.Set(new)
+			m.expiring.Set(expiry{new.Expires, new.Key})
 		}
 		if s, ok := m.sessions.Get(new.Session); ok {
 			s.addKey(new.Key)
@@ -84,14 +110,15 @@ func (m *Machine) indexItem(old, new *Item) {
 // overwritten is no longer in expiring, so that an expiry never deletes a later version (S17).
 func (m *Machine) expireKeys() {
 	for i := range maxExpiredPerEntry {
-		item, ok := m.expiring.Min()
-		if !ok || item.Expires > m.time {
+		next, ok := m.expiring.Min()
+		if !ok || next.time > m.time {
 			break
 		}
 		if i == 0 {
 			m.nextRevision()
 		}
-		m.replaceItem(item, nil)
+		item, _ := m.Get(next.key)
+		m.replaceItem(&item, nil)
 		m.record(item.deleted(statepb.Change_EXPIRE, m.revision))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/state/keytree"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -32,9 +33,9 @@ type Machine struct {
 
 	observers []*statepb.Observer // by ID; replaced, never modified
 
-	copying          sync.Mutex // taken to copy items, which concurrent readers may do
-	items            btree.Map[string, *Item]
-	expiring         *btree.BTreeG[*Item] // by time of expiry
+	copying          sync.Mutex // taken to freeze items, which concurrent readers may do
+	items            keytree.Tree[version]
+	expiring         *btree.BTreeG[expiry] // by time of expiry
 	queues           [queueKinds]btree.Map[string, *queue]
 	waiting          [queueKinds]int // slots that do not hold, except those of shards
 	shardQueues      [queueKinds]int // how many of queues belong to shards
@@ -57,6 +58,8 @@ type Machine struct {
 	// out and registered belong to the entry that is being applied.
 	out        Outcome
 	registered bool // a new proposer was created
+
+	oneChange [1]keyChange // saves most transactions an allocation; zero between them
 }
 
 // Outcome is the result of an entry. It is read-only, except that the caller may filter Answers.
@@ -89,8 +92,8 @@ func New() *Machine {
 	return &Machine{
 		cluster: &statepb.Cluster{},
 		limits:  limits,
-		expiring: btree.NewBTreeGOptions(func(a, b *Item) bool {
-			return a.Expires < b.Expires || a.Expires == b.Expires && a.Key < b.Key
+		expiring: btree.NewBTreeGOptions(func(a, b expiry) bool {
+			return a.time < b.time || a.time == b.time && a.key < b.key
 		}, btree.Options{NoLocks: true}),
 		proposers:       make(map[uint64]*proposer),
 		memberProposers: make(map[uint64]*proposer),
@@ -282,7 +285,7 @@ func (m *Machine) Limits() *statepb.Limits { return m.limits }
 // a caller that waits for a different result may wake without a change, but misses none.
 func (m *Machine) LastChange(name string) uint64 {
 	last := max(m.history.last[name], m.Event(name))
-	if item, ok := m.items.Get(name); ok {
+	if item, ok := m.Get(name); ok {
 		last = max(last, item.Revision)
 	}
 	for kind := range m.queues {

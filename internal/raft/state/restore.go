@@ -10,8 +10,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/kith-go/kith/internal/raft/state/keytree"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -25,7 +24,7 @@ const maxPart = 32 << 20
 // *UnknownCommandError if a newer release wrote it.
 func Restore(r io.Reader) (*Machine, error) { return RestoreSharing(r, New().Keys()) }
 
-// RestoreSharing is Restore for a node that has a state already. The keys that are equal in both
+// RestoreSharing is Restore for a node that has a state already. The values that are equal in both
 // take memory once.
 func RestoreSharing(r io.Reader, former FrozenKeys) (*Machine, error) {
 	s := &restorer{Machine: New(), former: former, parts: partReader{r: bufio.NewReaderSize(r, 64<<10)}}
@@ -196,26 +195,25 @@ func (s *restorer) restoreItem(p *statepb.Item) error {
 	}
 	s.lastKey = p.Key
 
-	item, shared := shareItem(s.former.items, Item{
-		Key: p.Key, Value: p.Value, Revision: p.Revision, Created: p.Created, Expires: p.Expires, Session: p.Session,
-	})
-	if shared {
+	item := Item{Key: p.Key, Value: p.Value, Revision: p.Revision, Created: p.Created, Expires: p.Expires, Session: p.Session}
+	if shareValue(&s.former.items, &item) {
 		s.spare = p.Value
 	} else if s.spare != nil { // the next item overwrites it
 		item.Value = append([]byte(nil), p.Value...)
 	}
-	s.replaceItem(nil, item)
+	s.replaceItem(nil, &item)
 	return s.checkRevision(p.Key, p.Revision)
 }
 
-// shareItem returns the item in items that equals i, so that its value is in memory once, or else i.
-func shareItem(items *btree.Map[string, *Item], i Item) (item *Item, shared bool) {
-	other, ok := items.Get(i.Key)
-	if ok && other.Revision == i.Revision && other.Created == i.Created && other.Expires == i.Expires &&
-		other.Session == i.Session && bytes.Equal(other.Value, i.Value) {
-		return other, true
+// shareValue gives i the value in items if that has the same revision and content, so that it is in
+// memory once.
+func shareValue(items *keytree.View[version], i *Item) (shared bool) {
+	other := items.Get(i.Key)
+	if other == nil || other.revision != i.Revision || !bytes.Equal(other.value, i.Value) {
+		return false
 	}
-	return new(i), false
+	i.Value = other.value
+	return true
 }
 
 func (s *restorer) restoreQueue(p *statepb.Queue) error {
@@ -303,9 +301,10 @@ func (s *restorer) restoreChange(p *statepb.Change) error {
 	}
 	c := Change{Revision: p.Revision, Kind: p.Kind, Queue: p.Queue, Name: p.Name, Previous: p.Previous}
 	if p.Kind == statepb.Change_SET {
-		c.Item, _ = shareItem(&s.items, Item{
+		c.Item = &Item{
 			Key: p.Name, Value: p.Value, Revision: p.Revision, Created: p.Created, Expires: p.Expires, Session: p.Session,
-		})
+		}
+		shareValue(&s.items.View, c.Item)
 	}
 	s.lastChange = p.Revision
 	s.history.add(c)

@@ -260,8 +260,8 @@ func (m *Machine) deleteKeysOf(s *session) {
 
 	first := m.history.reserve(len(keys))
 	for _, key := range keys {
-		item, _ := m.items.Get(key)
-		m.replaceItem(item, nil)
+		item, _ := m.Get(key)
+		m.replaceItem(&item, nil)
 		m.history.add(item.deleted(statepb.Change_DELETE, m.revision))
 	}
 	m.report(first)

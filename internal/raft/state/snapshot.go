@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/kith-go/kith/internal/raft/state/keytree"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -24,7 +25,7 @@ type Snapshot struct {
 	cluster   *statepb.Cluster
 	observers []*statepb.Observer
 	sessions  *btree.Map[uint64, *session]
-	items     *btree.Map[string, *Item]
+	items     keytree.View[version]
 	queues    [queueKinds]*btree.Map[string, *queue]
 	events    *btree.Map[string, uint64]
 	proposers []proposer // by ID
@@ -39,7 +40,7 @@ func (m *Machine) Snapshot() *Snapshot {
 		cluster:   m.cluster,
 		observers: m.observers,
 		sessions:  m.sessions.Copy(),
-		items:     m.items.Copy(),
+		items:     m.items.Freeze(),
 		events:    m.events.Copy(),
 		changes:   m.history.changes,
 	}
@@ -87,11 +88,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 			Id: s.ID, Member: s.Member, Client: s.Client, TtlMs: s.TTL,
 		}}})
 	})
-	s.items.Scan(func(_ string, i *Item) bool {
-		return p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Item{Item: &statepb.Item{
-			Key: i.Key, Value: i.Value, Revision: i.Revision, Created: i.Created, Expires: i.Expires, Session: i.Session,
-		}}})
-	})
+	s.writeItems(p)
 	for _, queues := range s.queues {
 		queues.Scan(func(_ string, q *queue) bool {
 			name := &statepb.QueueName{Kind: q.Kind, Name: q.Name}
@@ -113,9 +110,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 			p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Answer{Answer: &statepb.Answer{Seq: seq, Result: from.results[seq]}}})
 		}
 	}
-	for i := range s.changes {
-		p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Change{Change: s.changes[i].encode()}})
-	}
+	s.writeChanges(p)
 	p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Trailer{Trailer: &statepb.Trailer{Parts: p.parts}}})
 	if p.err == nil {
 		p.err = p.w.Flush()
@@ -123,13 +118,28 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return p.n - int64(p.w.Buffered()), p.err
 }
 
-func (c *Change) encode() *statepb.Change {
-	change := &statepb.Change{Revision: c.Revision, Kind: c.Kind, Name: c.Name, Previous: c.Previous, Queue: c.Queue}
-	if c.Item != nil {
-		change.Value, change.Created = c.Item.Value, c.Item.Created
-		change.Expires, change.Session = c.Item.Expires, c.Item.Session
+// writeItems uses one message for all keys, so that they leave no garbage.
+func (s *Snapshot) writeItems(p *partWriter) {
+	item := new(statepb.Item)
+	part := &statepb.Snapshot{Part: &statepb.Snapshot_Item{Item: item}}
+	s.items.Ascend("", func(key string, v *version) bool {
+		*item = statepb.Item{Key: key, Value: v.value, Revision: v.revision, Created: v.created, Expires: v.expires, Session: v.session}
+		return p.write(part)
+	})
+}
+
+// writeChanges does the same for the history.
+func (s *Snapshot) writeChanges(p *partWriter) {
+	change := new(statepb.Change)
+	part := &statepb.Snapshot{Part: &statepb.Snapshot_Change{Change: change}}
+	for _, c := range s.changes {
+		*change = statepb.Change{Revision: c.Revision, Kind: c.Kind, Name: c.Name, Previous: c.Previous, Queue: c.Queue}
+		if c.Item != nil {
+			change.Value, change.Created = c.Item.Value, c.Item.Created
+			change.Expires, change.Session = c.Item.Expires, c.Item.Session
+		}
+		p.write(part)
 	}
-	return change
 }
 
 // partWriter writes parts, each after its length, until an error occurs.

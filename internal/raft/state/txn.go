@@ -27,7 +27,8 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int) *statepb.Result {
 			return m.noSession(op.Session)
 		}
 	}
-	run, before := txnRun{Machine: m}, m.keyBytes
+	run, before := txnRun{Machine: m, changes: m.oneChange[:0]}, m.keyBytes
+	defer clear(m.oneChange[:])
 	if len(ops) > 1 {
 		run.index = make(map[string]int)
 		for _, op := range ops {
@@ -138,8 +139,11 @@ type txnRun struct {
 // notChanged is the position of a key that the transaction has not changed yet.
 const notChanged = -1
 
-// keyChange has a key's item before the transaction and now; nil means absent.
-type keyChange struct{ before, now *Item }
+// keyChange has a key's item before the transaction and now. Either may be absent.
+type keyChange struct {
+	before Item
+	now    *Item
+}
 
 // apply searches the tree once for each key.
 func (t *txnRun) apply(op *statepb.Op) *statepb.OpResult {
@@ -149,13 +153,13 @@ func (t *txnRun) apply(op *statepb.Op) *statepb.OpResult {
 		result.Previous = t.set(op)
 	case statepb.Op_DELETE:
 		if old, ok := t.items.Delete(op.Key); ok {
-			t.replaced(old, nil)
-			result.Previous, result.Deleted = old.Revision, 1
+			t.replaced(old.item(op.Key), nil)
+			result.Previous, result.Deleted = old.revision, 1
 		}
 	case statepb.Op_DELETE_PREFIX:
 		result.Deleted = t.deletePrefix(op.Key)
 	case statepb.Op_GET:
-		if item, ok := t.items.Get(op.Key); ok {
+		if item, ok := t.Get(op.Key); ok {
 			t.read += len(item.Value)
 			result.Found, result.Value = true, item.Value
 			result.Revision, result.Created = item.Revision, item.Created
@@ -172,51 +176,46 @@ func (t *txnRun) set(op *statepb.Op) (previous uint64) {
 		now.Expires = t.time + op.TtlMs
 	}
 
-	old, existed := t.items.Set(op.Key, now)
-	if existed {
-		now.Created, previous = old.Created, old.Revision
+	stored := t.items.Put(op.Key)
+	old := stored.item(op.Key)
+	if old.exists() {
+		now.Created = old.Created
 	}
+	*stored = now.version()
 	t.replaced(old, now)
-	return previous
+	return old.Revision
 }
 
 func (t *txnRun) deletePrefix(prefix string) uint64 {
 	count := 0
-	t.ascendPrefix(prefix, func(*Item) { count++ })
+	t.ascendPrefix(prefix, func(string, *version) { count++ })
 
-	// Growing these slices by appending would allocate five times their size.
-	deleted := make([]*Item, 0, count)
+	// Growing the slice by appending would allocate five times its size.
 	t.changes = slices.Grow(t.changes, count+len(t.index))
 
-	t.ascendPrefix(prefix, func(item *Item) { deleted = append(deleted, item) })
-	for _, item := range deleted {
-		t.items.Delete(item.Key)
-		t.replaced(item, nil)
-	}
-	return uint64(len(deleted))
+	// Without the clone, the history would keep all names of the key's page.
+	t.ascendPrefix(prefix, func(key string, v *version) { t.replaced(v.item(strings.Clone(key)), nil) })
+	t.items.DeleteRun(prefix, count)
+	return uint64(count)
 }
 
-// ascendPrefix calls fn for the keys that begin with prefix, in order. fn must not change any.
-func (t *txnRun) ascendPrefix(prefix string, fn func(*Item)) {
-	t.items.Ascend(prefix, func(key string, item *Item) bool {
+// ascendPrefix calls fn for the keys that begin with prefix, in order. fn must not change the tree.
+func (t *txnRun) ascendPrefix(prefix string, fn func(string, *version)) {
+	t.items.Ascend(prefix, func(key string, v *version) bool {
 		if !strings.HasPrefix(key, prefix) {
 			return false
 		}
-		fn(item)
+		fn(key, v)
 		return true
 	})
 }
 
-// replaced records that now has replaced old in the tree.
-func (t *txnRun) replaced(old, now *Item) {
-	t.indexItem(old, now)
+// replaced records that now replaces old in the tree. old has the key, even if it is absent.
+func (t *txnRun) replaced(old Item, now *Item) {
+	t.indexItem(&old, now)
 	if t.index != nil {
-		key := now
-		if key == nil {
-			key = old
-		}
-		if i, ok := t.index[key.Key]; i == notChanged {
-			t.index[key.Key] = len(t.changes)
+		if i, ok := t.index[old.Key]; i == notChanged {
+			t.index[old.Key] = len(t.changes)
 		} else if ok {
 			t.changes[i].now = now
 			return
@@ -227,8 +226,8 @@ func (t *txnRun) replaced(old, now *Item) {
 
 func (t *txnRun) rollBack() {
 	for _, c := range t.changes {
-		if c.before != nil || c.now != nil {
-			t.replaceItem(c.now, c.before)
+		if c.before.exists() || c.now.exists() {
+			t.replaceItem(c.now, &c.before)
 		}
 	}
 }
@@ -242,13 +241,9 @@ func (t *txnRun) commit() {
 	revision, first := t.nextRevision(), t.history.reserve(len(t.changes))
 	for _, c := range t.changes {
 		switch {
-		case c.now != nil:
-			change := Change{Revision: revision, Kind: statepb.Change_SET, Name: c.now.Key, Item: c.now}
-			if c.before != nil {
-				change.Previous = c.before.Revision
-			}
-			t.history.add(change)
-		case c.before != nil:
+		case c.now.exists():
+			t.history.add(Change{Revision: revision, Kind: statepb.Change_SET, Name: c.now.Key, Previous: c.before.Revision, Item: c.now})
+		case c.before.exists():
 			t.history.add(c.before.deleted(statepb.Change_DELETE, revision))
 		}
 	}

@@ -1,0 +1,209 @@
+package keytree
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// modeled is a view, and the map that it must equal.
+type modeled struct {
+	view View[int]
+	want map[string]int
+}
+
+// check reads all keys, and up to limit keys in order.
+func (m modeled) check(t rapid.TB, from string, limit int) {
+	if m.view.Len() != len(m.want) {
+		t.Fatalf("%d keys, want %d", m.view.Len(), len(m.want))
+	}
+	if _, exists := m.want[from]; exists != (m.view.Get(from) != nil) {
+		t.Fatalf("%q: found is %v", from, !exists)
+	}
+
+	var got, want []string
+	for key, value := range m.want {
+		if found := m.view.Get(key); found == nil || *found != value {
+			t.Fatalf("%q is missing, or is not %d", key, value)
+		}
+		if key >= from {
+			want = append(want, key)
+		}
+	}
+	slices.Sort(want)
+	want = want[:min(limit, len(want))]
+
+	m.view.Ascend(from, func(key string, value *int) bool {
+		if *value != m.want[key] {
+			t.Fatalf("%q is %d, want %d", key, *value, m.want[key])
+		}
+		got = append(got, key)
+		return len(got) < limit
+	})
+	if !slices.Equal(got, want) {
+		t.Fatalf("from %q: %q, want %q", from, got, want)
+	}
+}
+
+// checkPages fails if a page keeps what was removed from it. It returns the number of leaves.
+func checkPages(t rapid.TB, n node) (leaves int) {
+	switch p := n.(type) {
+	case *branch:
+		checkUnused(t, p)
+		if p.count < 2 {
+			t.Fatalf("a branch has %d children", p.count)
+		}
+		for _, child := range p.values[:p.count] {
+			leaves += checkPages(t, child)
+		}
+	case *page[int]:
+		checkUnused(t, p)
+		leaves = 1
+	}
+	return leaves
+}
+
+func checkUnused[V comparable](t rapid.TB, p *page[V]) {
+	if unused := p.values[p.count:]; !slices.Equal(unused, make([]V, len(unused))) {
+		t.Fatalf("a page keeps the values %v", unused)
+	}
+	if used := p.nameBytes(0, p.count); len(p.names) > 4*used {
+		t.Fatalf("a page keeps %d bytes for names of %d", len(p.names), used)
+	}
+}
+
+// names returns n ascending keys. The first is empty, and some are long.
+func names(n int) []string {
+	keys := make([]string, n)
+	for i := 1; i < n; i++ {
+		keys[i] = fmt.Sprintf("%06d", i)
+		if i%37 == 0 {
+			keys[i] += strings.Repeat("é", i%500)
+		}
+	}
+	return keys
+}
+
+// The tree equals a map, and each frozen copy equals that map as it was. Changes come in runs, so
+// that the tree grows to three levels and shrinks again.
+func TestAgainstMap(t *testing.T) {
+	keys := names(2000)
+	rapid.Check(t, func(t *rapid.T) {
+		var tree Tree[int]
+		var copies []modeled
+		want, writes := make(map[string]int), 0
+
+		for range rapid.IntRange(2, 12).Draw(t, "runs") {
+			at := rapid.IntRange(0, len(keys)-1).Draw(t, "start")
+			step := rapid.SampledFrom([]int{1, len(keys) - 1, 761, 3, 37}).Draw(t, "step")
+			deletes := rapid.SampledFrom([]int{0, 10, 1, 9, 5}).Draw(t, "deletes in ten")
+
+			for i := range rapid.SampledFrom([]int{len(keys), 1200, 300, 31, 1}).Draw(t, "length") {
+				at = (at + step) % len(keys)
+				key := keys[at]
+				if i%10 < deletes {
+					if old, found := tree.Delete(key); old != want[key] || found != (old != 0) {
+						t.Fatalf("Delete(%q) = %d, %v; want %d", key, old, found, want[key])
+					}
+					delete(want, key)
+					continue
+				}
+
+				value := tree.Put(key)
+				if *value != want[key] {
+					t.Fatalf("Put(%q) = %d, want %d", key, *value, want[key])
+				}
+				writes++
+				*value, want[key] = writes, writes
+			}
+
+			if rapid.Bool().Draw(t, "delete a range") {
+				before := len(want)
+				for _, key := range keys[at:rapid.IntRange(at, len(keys)).Draw(t, "end")] {
+					delete(want, key)
+				}
+				tree.DeleteRun(keys[at], before-len(want))
+			}
+
+			checkPages(t, tree.root)
+			modeled{tree.View, want}.check(t, keys[at], rapid.IntRange(1, len(keys)).Draw(t, "limit"))
+			if rapid.Bool().Draw(t, "freeze") {
+				copies = append(copies, modeled{tree.Freeze(), maps.Clone(want)})
+			}
+		}
+
+		for _, frozen := range copies {
+			frozen.check(t, "", len(keys))
+		}
+	})
+}
+
+func TestPagesStayFilled(t *testing.T) {
+	const n = 30_000 // four levels
+	keys, random := names(n), rand.New(rand.NewPCG(1, 2)).Perm(n)
+
+	for name, order := range map[string]func(int) int{
+		"ascending":        func(i int) int { return i },
+		"almost ascending": func(i int) int { return i ^ 7 },
+		"100 journals":     func(i int) int { return i%100*(n/100) + i/100 },
+		"descending":       func(i int) int { return n - 1 - i },
+		"random":           func(i int) int { return random[i] },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var tree Tree[int]
+			for i := range n {
+				*tree.Put(keys[order(i)]) = 1
+			}
+			if each := n / checkPages(t, tree.root); each < pageKeys*7/10 {
+				t.Errorf("%d keys in a page", each)
+			}
+
+			left := make(map[string]int)
+			for i := range n {
+				if i%49 == 0 {
+					left[keys[order(i)]] = 1
+				} else {
+					tree.Delete(keys[order(i)])
+				}
+			}
+			if each := len(left) / checkPages(t, tree.root); each < minKeys {
+				t.Errorf("%d keys in a page after deletions", each)
+			}
+			modeled{tree.View, left}.check(t, "", n)
+		})
+	}
+}
+
+// This test is for the race detector.
+func TestFrozenCopiesAreReadDuringChanges(t *testing.T) {
+	var tree Tree[int]
+	var readers sync.WaitGroup
+	defer readers.Wait()
+
+	keys := names(2000)
+	for i := range keys {
+		*tree.Put(keys[i*761%len(keys)]) = 1
+		tree.Delete(keys[i])
+		if i%100 != 0 {
+			continue
+		}
+
+		frozen := tree.Freeze()
+		readers.Go(func() {
+			sum := 0
+			frozen.Ascend("", func(key string, _ *int) bool {
+				sum += *frozen.Get(key)
+				return true
+			})
+			if sum != frozen.Len() {
+				t.Errorf("read %d keys of %d", sum, frozen.Len())
+			}
+		})
+	}
+}
