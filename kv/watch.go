@@ -142,17 +142,16 @@ func (w *watcher) send(c Change) error {
 
 // sendState sends the current state.
 func (w *watcher) sendState() error {
-	var items iter.Seq[state.Item]
-	var now uint64
-	err := w.view(func(m *state.Machine) { w.seen, now, items = m.Revision(), m.Time(), m.Range(w.name, "") })
+	var keys state.FrozenKeys
+	err := w.view(func(m *state.Machine) { w.seen, keys = m.Revision(), m.Keys() })
 	if err != nil {
 		return err
 	}
-	for item := range items {
+	for item := range keys.Range(w.name, "", "") {
 		if w.exact && item.Key != w.name {
 			break
 		}
-		if err := w.send(Change{Kind: Written, Entry: w.newEntry(&item, now), Existing: true}); err != nil {
+		if err := w.send(Change{Kind: Written, Entry: w.newEntry(&item, keys.Time), Existing: true}); err != nil {
 			return err
 		}
 	}

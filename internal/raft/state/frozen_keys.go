@@ -20,7 +20,8 @@ type FrozenKeys struct {
 	items keytree.View[version]
 }
 
-// Keys returns the current keys. It takes the same time however many there are.
+// Keys returns the current keys. It takes the same time however many there are, but later
+// writes copy each page that they change. Prefer Machine.Range for short reads.
 func (m *Machine) Keys() FrozenKeys {
 	m.copying.Lock()
 	defer m.copying.Unlock()
@@ -36,10 +37,14 @@ func (k FrozenKeys) Get(key string) (Item, bool) { return getItem(&k.items, key)
 // directories: items without a revision, whose Key ends with the first such delimiter. Each
 // directory costs one search, however many keys it has.
 func (k FrozenKeys) Range(prefix, delimiter, after string) iter.Seq[Item] {
+	return rangeItems(&k.items, prefix, delimiter, after)
+}
+
+func rangeItems(items *keytree.View[version], prefix, delimiter, after string) iter.Seq[Item] {
 	return func(yield func(Item) bool) {
 		for from, more := max(prefix, after), true; more; {
 			more = false
-			k.items.Ascend(from, func(key string, v *version) bool {
+			items.Ascend(from, func(key string, v *version) bool {
 				if !strings.HasPrefix(key, prefix) {
 					return false
 				}

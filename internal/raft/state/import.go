@@ -59,7 +59,7 @@ func (m *Machine) applyImport(imp *statepb.Import) {
 	}
 
 	for _, prefix := range imp.DeletedPrefixes {
-		for item := range m.Range(prefix, "") {
+		for item := range m.Keys().Range(prefix, "", "") {
 			m.replaceItem(&item, nil)
 		}
 	}

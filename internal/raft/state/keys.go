@@ -60,10 +60,10 @@ func getItem(items *keytree.View[version], key string) (Item, bool) {
 // Len returns the number of keys.
 func (m *Machine) Len() int { return m.items.Len() }
 
-// Range returns the keys that begin with prefix and are greater than after, in order. The
-// sequence does not change when the machine does, and may be read at any time.
+// Range returns the keys that begin with prefix and are greater than after, in order. It reads them
+// in place, so the machine must not change during a loop. Use Keys to read them later.
 func (m *Machine) Range(prefix, after string) iter.Seq[Item] {
-	return m.Keys().Range(prefix, "", after)
+	return rangeItems(&m.items.View, prefix, "", after)
 }
 
 // NextExpiry returns the agreed time at which the next key expires, or false if none does.
