@@ -124,7 +124,7 @@ func (m *member) answerDurable() bool {
 func (m *member) answerCallers(answers []state.Answer) {
 	for _, a := range answers {
 		if a.Registration != nil {
-			m.proposals.SetRegistration(a.Registration, a.Result)
+			m.proposals.SetRegistration(a.Registration, a.Result.Message())
 			m.proposals.RetryRegistration()
 			m.inbox.wake()
 		}

@@ -28,8 +28,8 @@ func (o *observer) registration() []byte {
 // after each change of the state.
 func (o *observer) followRegistration(answers []state.Answer) {
 	for _, a := range answers {
-		if a.Registration != nil && a.Result.GetCode() != statepb.Result_OK && o.refusal != a.Result.GetDetail() {
-			o.refusal = a.Result.GetDetail()
+		if a.Registration != nil && a.Result.Code() != statepb.Result_OK && o.refusal != a.Result.Message().GetDetail() {
+			o.refusal = a.Result.Message().GetDetail()
 			o.log.Error("the cluster does not take this observer; it tries again", "reason", o.refusal)
 		}
 	}
@@ -37,7 +37,7 @@ func (o *observer) followRegistration(answers []state.Answer) {
 	// After a removal nothing more takes effect under the former registration: what has no result
 	// then can be sent again.
 	o.proposals.Answer(slices.DeleteFunc(answers, func(a state.Answer) bool {
-		return a.Result.GetCode() == statepb.Result_UNKNOWN_PROPOSER
+		return a.Result.Code() == statepb.Result_UNKNOWN_PROPOSER
 	}))
 
 	proposer := o.machine.ProposerOf(o.id)

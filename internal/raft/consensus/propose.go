@@ -39,15 +39,15 @@ func (c *core) propose(ctx context.Context, cmd *statepb.Command) (*statepb.Resu
 	call := c.proposals.Add(cmd, proposal.ClassOf(cmd), fair.Client(ctx))
 	c.inbox.wake()
 	select {
-	case result, ok := <-call.Done():
-		return c.result(call, result, ok)
+	case <-call.Done():
+		return c.result(call)
 	case <-ctx.Done():
 	}
 
 	sent := c.proposals.Abandon(call)
 	select { // there may be a result by now
-	case result, ok := <-call.Done():
-		return c.result(call, result, ok)
+	case <-call.Done():
+		return c.result(call)
 	default:
 		return nil, c.failed(c.timedOut(ctx), unknownIf(sent))
 	}
@@ -61,10 +61,12 @@ func unknownIf(sent bool) outcome.Outcome {
 }
 
 // result turns what a call has received into the return values of Propose.
-func (c *core) result(call *proposal.Call, result *statepb.Result, ok bool) (*statepb.Result, error) {
-	if !ok {
+func (c *core) result(call *proposal.Call) (*statepb.Result, error) {
+	if call.Err() != nil {
 		return nil, c.failed(call.Err(), unknownIf(call.Tries() > 0))
 	}
+
+	result := call.Result()
 	switch result.GetCode() {
 	case statepb.Result_SPENT, statepb.Result_OVERRUN, statepb.Result_UNKNOWN_PROPOSER:
 		// An earlier attempt may have been applied and its result forgotten. A member that has lost its

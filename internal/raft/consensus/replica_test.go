@@ -205,15 +205,15 @@ func TestLogRemoved(t *testing.T) {
 // Registrations are identified by member, because two members can have the same incarnation.
 func TestOwnAnswers(t *testing.T) {
 	r := &core{facts: facts{id: 1}, proposals: proposal.NewPending(7)}
-	theirs := state.Answer{Registration: &statepb.Registration{Member: 2, Incarnation: 7}, Result: &statepb.Result{Revision: 40}}
-	ours := state.Answer{Registration: &statepb.Registration{Member: 1, Incarnation: 7}, Result: &statepb.Result{Revision: 41}}
+	theirs := state.Answer{Registration: &statepb.Registration{Member: 2, Incarnation: 7}, Result: state.ResultOf(&statepb.Result{Revision: 40})}
+	ours := state.Answer{Registration: &statepb.Registration{Member: 1, Incarnation: 7}, Result: state.ResultOf(&statepb.Result{Revision: 41})}
 	if r.isOwn(theirs) || !r.isOwn(ours) {
 		t.Error("a registration must be identified by its member")
 	}
 	if r.isOwn(state.Answer{Proposer: 0}) || r.isOwn(state.Answer{Proposer: 41}) {
 		t.Error("an unregistered node has no results")
 	}
-	r.proposals.SetRegistration(ours.Registration, ours.Result)
+	r.proposals.SetRegistration(ours.Registration, ours.Result.Message())
 	if !r.isOwn(state.Answer{Proposer: 41}) || r.isOwn(state.Answer{Proposer: 40}) {
 		t.Error("a registered node has the results with its proposer ID")
 	}

@@ -62,7 +62,7 @@ func TestExpiry(t *testing.T) {
 	if f.m.Revision() != put+2 || len(out.Changes) != 3 || out.Changes[0].Revision != put+1 || out.Changes[2].Previous != 0 {
 		t.Errorf("changes: %s, want as in %s", got, want)
 	}
-	if out.Answers[0].Result.Ops[0].Found {
+	if out.Answers[0].Result.Message().Ops[0].Found {
 		t.Error("a command saw a key that had expired in the same entry")
 	}
 	if got := f.keys(); got != "b=new c=1 kept=2 longer=2" {

@@ -29,7 +29,7 @@ func (f *feed) commands(all ...*statepb.Command) (results []*statepb.Result) {
 		c.Seq = f.seq
 	}
 	for _, a := range f.apply(&statepb.Entry{Term: f.term, Batches: []*statepb.Batch{batch}}).Answers {
-		results = append(results, a.Result)
+		results = append(results, a.Result.Message())
 	}
 	return results
 }

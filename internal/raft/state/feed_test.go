@@ -77,7 +77,7 @@ func (f *feed) register(member, incarnation uint64) *statepb.Result {
 	if len(out.Answers) != 1 || out.Answers[0].Registration.GetMember() != member {
 		f.t.Fatalf("answers to a registration: %v", out.Answers)
 	}
-	return out.Answers[0].Result
+	return out.Answers[0].Result.Message()
 }
 
 // at applies an entry with only the agreed time and ended sessions.
@@ -97,7 +97,7 @@ func (f *feed) do(c *statepb.Command) *statepb.Result {
 	if len(out.Answers) != 1 || out.Answers[0].Seq != c.Seq || out.Answers[0].Proposer != f.proposer {
 		f.t.Fatalf("answers to command %d: %v", c.Seq, out.Answers)
 	}
-	return out.Answers[0].Result
+	return out.Answers[0].Result.Message()
 }
 
 // want applies a command whose result must have the code.

@@ -79,7 +79,7 @@ type Outcome struct {
 // Answer is the result of a command or of a registration.
 type Answer struct {
 	Proposer, Seq uint64
-	Result        *statepb.Result // read-only
+	Result        Result
 	// Registration is set in the answer to one. The revision of the result is then the
 	// proposer's ID or, if the code is STALE, the current incarnation. The second new
 	// registration in an entry gets no answer and must be repeated.
@@ -167,10 +167,16 @@ func (m *Machine) applyEntry(e *statepb.Entry) {
 }
 
 // execute runs a command that was not run before.
-func (m *Machine) execute(c *statepb.Command, maxRead int) *statepb.Result {
+func (m *Machine) execute(c *statepb.Command, maxRead int, room *opResults) Result {
+	if t := c.GetTxn(); t != nil {
+		return m.txn(t, maxRead, room)
+	}
+	return ResultOf(m.executeOther(c))
+}
+
+// executeOther runs a command that is not a transaction.
+func (m *Machine) executeOther(c *statepb.Command) *statepb.Result {
 	switch op := c.Op.(type) {
-	case *statepb.Command_Txn:
-		return m.txn(op.Txn, maxRead)
 	case *statepb.Command_Fire:
 		return m.fire(op.Fire)
 	case *statepb.Command_OpenSession:

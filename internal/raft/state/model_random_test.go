@@ -61,8 +61,8 @@ func (p *pair) apply(e *statepb.Entry) {
 		p.Fatalf("%v\n%d answers, the model has %d", e, len(out.Answers), len(results))
 	}
 	for i, a := range out.Answers {
-		if !sameResult(a.Result, results[i]) {
-			p.Fatalf("%v\nanswer %d: %v\nthe model: %v", e, i, a.Result, results[i])
+		if !sameResult(a.Result.Message(), results[i]) {
+			p.Fatalf("%v\nanswer %d: %v\nthe model: %v", e, i, a.Result.Message(), results[i])
 		}
 	}
 	var changes []string

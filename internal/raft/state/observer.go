@@ -79,7 +79,7 @@ func (m *Machine) registerObserver(r *statepb.Registration) {
 	if result == nil {
 		result = &statepb.Result{Revision: m.ProposerOf(o.Id)}
 	}
-	m.out.Answers = append(m.out.Answers, Answer{Result: result, Registration: r})
+	m.out.Answers = append(m.out.Answers, Answer{Result: ResultOf(result), Registration: r})
 }
 
 func (m *Machine) checkNewObserver(o *statepb.Observer) *statepb.Result {

@@ -62,7 +62,7 @@ func (f *fleet) do(node uint64, c *statepb.Command) *statepb.Result {
 	f.t.Helper()
 	f.seq++
 	batch := &statepb.Batch{Proposer: f.ProposerOf(node), Low: f.seq, Commands: []*statepb.Command{numbered(f.seq, c)}}
-	return f.batches(batch).Answers[0].Result
+	return f.batches(batch).Answers[0].Result.Message()
 }
 
 func TestObserversShareAnEntry(t *testing.T) {
@@ -71,7 +71,7 @@ func TestObserversShareAnEntry(t *testing.T) {
 
 	proposers := make(map[uint64]bool)
 	for _, a := range out.Answers {
-		proposers[a.Result.GetRevision()] = a.Result.GetCode() == statepb.Result_OK
+		proposers[a.Result.Message().GetRevision()] = a.Result.Code() == statepb.Result_OK
 	}
 	if len(proposers) != 3 || len(f.Observers()) != 3 || !out.Observers || f.NodeName(ObserverID(2)) != "web-2" {
 		t.Errorf("proposers %v, observers %v", proposers, f.Observers())
@@ -101,7 +101,7 @@ func TestObserverRefusals(t *testing.T) {
 		{newFleet(t, 2), changed(func(o *statepb.Observer) { o.Addr = "web" }), "ip:port"},
 	} {
 		before := len(c.fleet.Observers())
-		result := c.fleet.batches(c.batch).Answers[0].Result
+		result := c.fleet.batches(c.batch).Answers[0].Result.Message()
 		if !strings.Contains(result.GetDetail(), c.want) || len(c.fleet.Observers()) != before {
 			t.Errorf("want a refusal with %q, got %v", c.want, result)
 		}
@@ -137,7 +137,7 @@ func TestLateCommandOfRemovedObserver(t *testing.T) {
 	f.do(1, removeObservers(1))
 
 	out := f.batches(observerBatch(1), write)
-	if code := out.Answers[1].Result.GetCode(); code != statepb.Result_UNKNOWN_PROPOSER {
+	if code := out.Answers[1].Result.Code(); code != statepb.Result_UNKNOWN_PROPOSER {
 		t.Errorf("the repeated write: %v", code)
 	}
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -12,16 +13,31 @@ import (
 type proposer struct {
 	id, member, incarnation, low uint64
 
-	results    map[uint64]*statepb.Result // by sequence number
-	valueBytes int                        // of the values that gets in results returned
+	results    []storedResult // by sequence number
+	valueBytes int            // of the values that gets in results returned
 }
 
-func (p *proposer) store(seq uint64, r *statepb.Result) {
-	if p.results == nil {
-		p.results = make(map[uint64]*statepb.Result)
+type storedResult struct {
+	seq uint64
+	Result
+}
+
+// find returns the position in results that a sequence number has, or would have.
+func (p *proposer) find(seq uint64) (i int, found bool) {
+	n := len(p.results)
+	if n == 0 || p.results[n-1].seq < seq { // most commands arrive in order
+		return n, false
 	}
-	p.results[seq] = r
-	p.valueBytes += valueBytes(r)
+	i = sort.Search(n, func(i int) bool { return p.results[i].seq >= seq })
+	return i, p.results[i].seq == seq
+}
+
+// store stores the first result of a command.
+func (p *proposer) store(seq uint64, r Result) {
+	if i, found := p.find(seq); !found {
+		p.results = slices.Insert(p.results, i, storedResult{seq, r})
+		p.valueBytes += r.valueBytes()
+	}
 }
 
 // acknowledge forgets the results below low.
@@ -29,18 +45,18 @@ func (p *proposer) acknowledge(low uint64) {
 	if low <= p.low {
 		return
 	}
-	for i := range min(low-p.low, maxWindow) {
-		p.valueBytes -= valueBytes(p.results[p.low+i])
-		delete(p.results, p.low+i)
-	}
 	p.low = low
-}
 
-func valueBytes(r *statepb.Result) (size int) {
-	for _, op := range r.GetOps() {
-		size += len(op.Value)
+	n, _ := p.find(low)
+	for i := range n {
+		p.valueBytes -= p.results[i].valueBytes()
 	}
-	return size
+	if len(p.results) <= 8*n { // moving the rest costs in proportion, and keeps the array's room
+		p.results = slices.Delete(p.results, 0, n)
+		return
+	}
+	clear(p.results[:n])
+	p.results = p.results[n:]
 }
 
 // Incarnation returns the incarnation in which the member is registered as a proposer, 0 if it never was.
@@ -95,7 +111,7 @@ func (m *Machine) register(r *statepb.Registration) {
 		m.renameMember(r)
 		result.Revision = m.index
 	}
-	m.out.Answers = append(m.out.Answers, Answer{Result: result, Registration: r})
+	m.out.Answers = append(m.out.Answers, Answer{Result: ResultOf(result), Registration: r})
 }
 
 func (m *Machine) addProposer(p *proposer) {
@@ -131,25 +147,26 @@ func (m *Machine) applyBatch(b *statepb.Batch) {
 
 	m.out.Answers = slices.Grow(m.out.Answers, len(b.Commands))
 	m.out.Changes = slices.Grow(m.out.Changes, len(b.Commands)) // most commands make one
+	room := newOpResults(b)
 	for _, c := range b.Commands {
-		m.out.Answers = append(m.out.Answers, Answer{Proposer: b.Proposer, Seq: c.Seq, Result: m.applyOnce(p, c)})
+		m.out.Answers = append(m.out.Answers, Answer{Proposer: b.Proposer, Seq: c.Seq, Result: m.applyOnce(p, c, &room)})
 	}
 }
 
 // applyOnce executes a command unless it was executed before.
-func (m *Machine) applyOnce(p *proposer, c *statepb.Command) *statepb.Result {
+func (m *Machine) applyOnce(p *proposer, c *statepb.Command, room *opResults) Result {
 	switch {
 	case p == nil:
-		return &statepb.Result{Code: statepb.Result_UNKNOWN_PROPOSER, Revision: m.revision}
+		return ResultOf(&statepb.Result{Code: statepb.Result_UNKNOWN_PROPOSER, Revision: m.revision})
 	case c.Seq < p.low:
-		return &statepb.Result{Code: statepb.Result_SPENT, Revision: m.revision}
+		return ResultOf(&statepb.Result{Code: statepb.Result_SPENT, Revision: m.revision})
 	case c.Seq-p.low >= m.limits.Window:
-		return &statepb.Result{Code: statepb.Result_OVERRUN, Revision: m.revision}
+		return ResultOf(&statepb.Result{Code: statepb.Result_OVERRUN, Revision: m.revision})
 	}
-	if stored := p.results[c.Seq]; stored != nil && !mutation.Bug(mutation.ApplyTwice) {
-		return stored
+	if i, found := p.find(c.Seq); found && !mutation.Bug(mutation.ApplyTwice) {
+		return p.results[i].Result
 	}
-	result := m.execute(c, min(maxTxnRead, maxUnacknowledged-p.valueBytes))
+	result := m.execute(c, min(maxTxnRead, maxUnacknowledged-p.valueBytes), room)
 	p.store(c.Seq, result)
 	return result
 }

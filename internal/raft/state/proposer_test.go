@@ -20,7 +20,7 @@ func (f *feed) batch(low uint64, commands ...*statepb.Command) []*statepb.Result
 		if a.Seq != commands[i].Seq || a.Proposer != f.proposer || a.Registration != nil {
 			f.t.Fatalf("answer %d: %v", i, a)
 		}
-		results = append(results, a.Result)
+		results = append(results, a.Result.Message())
 	}
 	return results
 }
@@ -38,7 +38,7 @@ func TestExactlyOnce(t *testing.T) {
 	}
 	results := f.batch(1, again(), again())
 	first := results[0]
-	if first.Code != statepb.Result_OK || results[1] != first {
+	if first.Code != statepb.Result_OK || results[1].String() != first.String() {
 		t.Fatalf("results: %v", results)
 	}
 	revision := f.m.Revision()
@@ -202,7 +202,7 @@ func TestOneNewProposerPerEntry(t *testing.T) {
 	}
 	var got []answer
 	for _, a := range f.apply(registrations).Answers {
-		got = append(got, answer{a.Registration.Member, a.Registration.Incarnation, a.Result.Code})
+		got = append(got, answer{a.Registration.Member, a.Registration.Incarnation, a.Result.Code()})
 	}
 	want := []answer{
 		{1, 1, statepb.Result_OK}, {7, 0, statepb.Result_NO_MEMBER}, {2, 3, statepb.Result_OK},

@@ -291,7 +291,7 @@ func (s *restorer) restoreAnswer(a *statepb.Answer) error {
 		return fmt.Errorf("answer %d has no proposer or result, or is out of order", a.Seq)
 	}
 	s.lastSeq = a.Seq
-	p.store(a.Seq, a.Result)
+	p.store(a.Seq, ResultOf(a.Result))
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"io"
-	"maps"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -52,7 +51,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	}
 	for _, p := range m.proposers {
 		shared := *p
-		shared.results = maps.Clone(p.results)
+		shared.results = slices.Clone(p.results)
 		s.proposers = append(s.proposers, shared)
 	}
 	slices.SortFunc(s.proposers, func(a, b proposer) int { return cmp.Compare(a.id, b.id) })
@@ -106,8 +105,8 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 		p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Proposer{Proposer: &statepb.Proposer{
 			Id: from.id, Member: from.member, Incarnation: from.incarnation, Low: from.low,
 		}}})
-		for _, seq := range slices.Sorted(maps.Keys(from.results)) {
-			p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Answer{Answer: &statepb.Answer{Seq: seq, Result: from.results[seq]}}})
+		for _, r := range from.results {
+			p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Answer{Answer: &statepb.Answer{Seq: r.seq, Result: r.Message()}}})
 		}
 	}
 	s.writeChanges(p)

@@ -10,21 +10,21 @@ import (
 )
 
 // txn applies a transaction as one change, or refuses it whole. Its gets may return up to maxRead bytes.
-func (m *Machine) txn(t *statepb.Txn, maxRead int) *statepb.Result {
+func (m *Machine) txn(t *statepb.Txn, maxRead int, room *opResults) Result {
 	if refused := m.checkTxn(t); refused != nil {
-		return refused
+		return ResultOf(refused)
 	}
-	result, ops := m.ok(), t.Then
+	result, ops := Result{}, t.Then
 	for i, c := range t.Conditions {
 		if holds, actual := m.evaluate(c); !holds {
-			result.Code, ops = statepb.Result_CONDITION_FAILED, t.Otherwise
-			result.Failed, result.Actual = uint32(i+1), actual
+			result.code, ops = statepb.Result_CONDITION_FAILED, t.Otherwise
+			result.failed, result.actual = uint32(i+1), actual
 			break
 		}
 	}
 	for _, op := range ops {
 		if _, ok := m.sessions.Get(op.Session); !ok && op.Session != 0 {
-			return m.noSession(op.Session)
+			return ResultOf(m.noSession(op.Session))
 		}
 	}
 	run, before := txnRun{Machine: m, changes: m.oneChange[:0]}, m.keyBytes
@@ -37,20 +37,27 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int) *statepb.Result {
 			}
 		}
 	}
-	for _, op := range ops {
-		result.Ops = append(result.Ops, run.apply(op))
+	result.ops = room.take(len(ops))
+	for i, op := range ops {
+		run.apply(op, &result.ops[i])
 	}
-	if run.read > maxRead {
+
+	var refused *statepb.Result
+	switch growth := m.keyBytes - before; {
+	case run.read > maxRead:
+		refused = m.refuse(statepb.Result_TOO_LARGE, "it would return values of %d bytes, and may return %d", run.read, maxRead)
+	case growth > 0 && !m.keysFit(ops):
+		refused = m.refuse(statepb.Result_QUOTA, "keys use %d bytes; %d more would exceed state_bytes, %d",
+			before, growth, m.limits.StateBytes)
+	}
+	if refused != nil {
 		run.rollBack()
-		return m.refuse(statepb.Result_TOO_LARGE, "it would return values of %d bytes, and may return %d", run.read, maxRead)
+		clear(result.ops) // or the batch's other results would keep these values in memory
+		return ResultOf(refused)
 	}
-	if growth := m.keyBytes - before; growth > 0 && !m.keysFit(ops) {
-		run.rollBack()
-		return m.refuse(statepb.Result_QUOTA, "keys use %d bytes; %d more would exceed state_bytes, %d",
-			m.keyBytes, growth, m.limits.StateBytes)
-	}
+
 	run.commit()
-	result.Revision = m.revision
+	result.revision = m.revision
 	return result
 }
 
@@ -145,27 +152,24 @@ type keyChange struct {
 	now    *Item
 }
 
-// apply searches the tree once for each key.
-func (t *txnRun) apply(op *statepb.Op) *statepb.OpResult {
-	result := &statepb.OpResult{}
+// apply runs an operation, and fills in its result.
+func (t *txnRun) apply(op *statepb.Op, result *opResult) {
 	switch op.Kind {
 	case statepb.Op_SET:
-		result.Previous = t.set(op)
+		result.previous = t.set(op)
 	case statepb.Op_DELETE:
 		if old, ok := t.items.Delete(op.Key); ok {
 			t.replaced(old.item(op.Key), nil)
-			result.Previous, result.Deleted = old.revision, 1
+			result.previous, result.deleted = old.revision, 1
 		}
 	case statepb.Op_DELETE_PREFIX:
-		result.Deleted = t.deletePrefix(op.Key)
+		result.deleted = t.deletePrefix(op.Key)
 	case statepb.Op_GET:
 		if item, ok := t.Get(op.Key); ok {
 			t.read += len(item.Value)
-			result.Found, result.Value = true, item.Value
-			result.Revision, result.Created = item.Revision, item.Created
+			result.value, result.revision, result.created = item.Value, item.Revision, item.Created
 		}
 	}
-	return result
 }
 
 // set returns the key's former revision, 0 if it had none.

@@ -193,8 +193,8 @@ func TestGetsAreBounded(t *testing.T) {
 	}
 	f.seq += 70
 	for i, a := range f.apply(&statepb.Entry{Term: f.term, Batches: []*statepb.Batch{batch}}).Answers {
-		if (a.Result.Code == statepb.Result_OK) != (i < 64) {
-			t.Errorf("get %d: %v %s", i, a.Result.Code, a.Result.Detail)
+		if (a.Result.Code() == statepb.Result_OK) != (i < 64) {
+			t.Errorf("get %d: %v %s", i, a.Result.Code(), a.Result.Message().Detail)
 		}
 	}
 	f.restart()

@@ -73,7 +73,7 @@ func (c *Cluster) commit(e *statepb.Entry) (result *statepb.Result) {
 	data := encode(e)
 	c.log = append(c.log, data)
 	for _, a := range apply(c.machine, data).Answers {
-		result = a.Result
+		result = a.Result.Message()
 	}
 	for _, n := range c.nodes {
 		if !n.delayed {

@@ -37,9 +37,10 @@ type Call struct {
 
 	seq     uint64 // valid once it was sent
 	command Command
-	// done receives the result, or is closed after err was set.
-	done chan *statepb.Result
-	err  error
+	// done is closed after result or err was set.
+	done   chan struct{}
+	result state.Result
+	err    error
 	// The ticks at which it was sent to a leader for the first and the last time, and how often.
 	firstSent, lastSent uint64
 	tries               int
@@ -86,13 +87,16 @@ func NewPending(incarnation uint64) *Pending {
 	}
 }
 
-// Done delivers the result. If the call fails instead, it is closed.
-func (c *Call) Done() <-chan *statepb.Result { return c.done }
+// Done is closed when the call has a result or has failed.
+func (c *Call) Done() <-chan struct{} { return c.done }
+
+// Result returns the result, which is read-only. It is valid after Done was closed, if Err is nil.
+func (c *Call) Result() *statepb.Result { return c.result.Message() }
 
 // Err returns why the call has failed. It is valid after Done was closed.
 func (c *Call) Err() error { return c.err }
 
-// Tries returns how often the command was sent. It is valid after Done has delivered or was closed.
+// Tries returns how often the command was sent. It is valid after Done was closed.
 func (c *Call) Tries() int { return c.tries }
 
 func (c *Call) fail(err error) {
@@ -159,7 +163,7 @@ func (p *Pending) Answer(answers []state.Answer) (known bool) {
 			continue
 		}
 		p.silence.since, p.answered = 0, now
-		known = known && a.Result.GetCode() != statepb.Result_UNKNOWN_PROPOSER
+		known = known && a.Result.Code() != statepb.Result_UNKNOWN_PROPOSER
 		if c := cmp.Or(p.calls[a.Seq], p.abandoned[a.Seq]); c != nil {
 			p.latency = max(p.tick-min(c.firstSent, p.tick), p.latency-p.latency/4)
 			p.window.Done(c.flight, now)
@@ -167,7 +171,8 @@ func (p *Pending) Answer(answers []state.Answer) (known bool) {
 				p.waiting.shared.Answered(&c.item, now)
 			}
 			p.remove(c)
-			c.done <- a.Result
+			c.result = a.Result
+			close(c.done)
 		}
 		if len(p.calls) == 0 {
 			p.silence.largest = 0

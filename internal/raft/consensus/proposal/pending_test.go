@@ -38,7 +38,7 @@ func registered() *Pending {
 func answers(p *Pending, seqs ...uint64) []state.Answer {
 	var all []state.Answer
 	for _, s := range seqs {
-		all = append(all, state.Answer{Proposer: p.proposer, Seq: s, Result: &statepb.Result{Revision: 100 + s}})
+		all = append(all, state.Answer{Proposer: p.proposer, Seq: s, Result: state.ResultOf(&statepb.Result{Revision: 100 + s})})
 	}
 	return all
 }
@@ -79,7 +79,8 @@ func TestLowWaterMark(t *testing.T) {
 	if p.low != 3 {
 		t.Errorf("low is %d, want 3", p.low)
 	}
-	if got := (<-calls[2].done).GetRevision(); got != 102 {
+	<-calls[2].Done()
+	if got := calls[2].Result().GetRevision(); got != 102 {
 		t.Errorf("call 2 got %d", got)
 	}
 	p.Answer(answers(p, 0, 1, 2)) // repeated results are ignored

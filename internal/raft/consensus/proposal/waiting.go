@@ -78,7 +78,7 @@ var errFull = fmt.Errorf("%w: too many writes wait on this node (limits: %d, %d 
 func (p *Pending) Add(command Command, class Class, client string) *Call {
 	size := command.SizeVT()
 	large := size > SmallBytes
-	c := &Call{command: command, done: make(chan *statepb.Result, 1), urgent: class == Release || class == Control && !large}
+	c := &Call{command: command, done: make(chan struct{}), urgent: class == Release || class == Control && !large}
 	if size > MaxCommandBytes {
 		c.fail(fmt.Errorf("%w: the command has %d bytes, the limit is %d", outcome.ErrTooLarge, size, MaxCommandBytes))
 		return c
