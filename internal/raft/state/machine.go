@@ -59,7 +59,7 @@ type Machine struct {
 	out        Outcome
 	registered bool // a new proposer was created
 
-	oneChange [1]keyChange // saves most transactions an allocation; zero between them
+	scratch txnScratch // zero between transactions
 }
 
 // Outcome is the result of an entry. It is read-only, except that the caller may filter Answers.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -27,9 +26,10 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int, room *opResults) Result {
 			return ResultOf(m.noSession(op.Session))
 		}
 	}
-	run, before := txnRun{Machine: m, changes: m.oneChange[:0]}, m.keyBytes
-	defer clear(m.oneChange[:])
+	run, before := txnRun{Machine: m, changes: m.scratch.changes[:0], former: m.scratch.former[:0]}, m.keyBytes
+	defer func() { m.scratch = txnScratch{} }()
 	if len(ops) > 1 {
+		run.changes, run.former = make([]keyChange, 0, len(ops)), make([]version, 0, len(ops))
 		run.index = make(map[string]int)
 		for _, op := range ops {
 			if op.Kind == statepb.Op_SET {
@@ -136,6 +136,7 @@ func (m *Machine) evaluate(c *statepb.Condition) (holds bool, actual uint64) {
 type txnRun struct {
 	*Machine
 	changes []keyChange // in order of the keys' first change
+	former  []version   // copies of overwritten versions, to which changes point
 	read    int         // bytes of values that the gets return
 
 	// index has the positions in changes of the keys that the transaction sets. No other key can
@@ -143,13 +144,20 @@ type txnRun struct {
 	index map[string]int
 }
 
+// txnScratch is the memory of a txnRun that changes one key, as most do.
+type txnScratch struct {
+	changes [1]keyChange
+	former  [1]version
+}
+
 // notChanged is the position of a key that the transaction has not changed yet.
 const notChanged = -1
 
-// keyChange has a key's item before the transaction and now. Either may be absent.
+// keyChange has a key's state before the transaction and now.
 type keyChange struct {
-	before Item
-	now    *Item
+	key    string
+	before *version // without a revision if the key was absent
+	now    *Item    // nil if it is absent
 }
 
 // apply runs an operation, and fills in its result.
@@ -159,7 +167,7 @@ func (t *txnRun) apply(op *statepb.Op, result *opResult) {
 		result.previous = t.set(op)
 	case statepb.Op_DELETE:
 		if old, ok := t.items.Delete(op.Key); ok {
-			t.replaced(old.item(op.Key), nil)
+			t.replaced(op.Key, t.keep(old), nil)
 			result.previous, result.deleted = old.revision, 1
 		}
 	case statepb.Op_DELETE_PREFIX:
@@ -181,57 +189,51 @@ func (t *txnRun) set(op *statepb.Op) (previous uint64) {
 	}
 
 	stored := t.items.Put(op.Key)
-	old := stored.item(op.Key)
-	if old.exists() {
-		now.Created = old.Created
+	old := t.keep(*stored)
+	if old.revision != 0 {
+		now.Created = old.created
 	}
 	*stored = now.version()
-	t.replaced(old, now)
-	return old.Revision
+	t.replaced(op.Key, old, now)
+	return old.revision
+}
+
+// keep returns a copy of v that is valid until the transaction ends.
+func (t *txnRun) keep(v version) *version {
+	t.former = append(t.former, v)
+	return &t.former[len(t.former)-1]
 }
 
 func (t *txnRun) deletePrefix(prefix string) uint64 {
 	count := 0
-	t.ascendPrefix(prefix, func(string, *version) { count++ })
+	for range t.Range(prefix, "") {
+		count++
+	}
 
 	// Growing the slice by appending would allocate five times its size.
 	t.changes = slices.Grow(t.changes, count+len(t.index))
-
-	// Without the clone, the history would keep all names of the key's page.
-	t.ascendPrefix(prefix, func(key string, v *version) { t.replaced(v.item(strings.Clone(key)), nil) })
-	t.items.DeleteRun(prefix, count)
+	t.items.DeleteRun(prefix, count, func(key string, old *version) { t.replaced(key, old, nil) })
 	return uint64(count)
 }
 
-// ascendPrefix calls fn for the keys that begin with prefix, in order. fn must not change the tree.
-func (t *txnRun) ascendPrefix(prefix string, fn func(string, *version)) {
-	t.items.Ascend(prefix, func(key string, v *version) bool {
-		if !strings.HasPrefix(key, prefix) {
-			return false
-		}
-		fn(key, v)
-		return true
-	})
-}
-
-// replaced records that now replaces old in the tree. old has the key, even if it is absent.
-func (t *txnRun) replaced(old Item, now *Item) {
-	t.indexItem(&old, now)
+// replaced records that now replaces old in the tree.
+func (t *txnRun) replaced(key string, old *version, now *Item) {
+	t.indexItem(new(old.item(key)), now)
 	if t.index != nil {
-		if i, ok := t.index[old.Key]; i == notChanged {
-			t.index[old.Key] = len(t.changes)
+		if i, ok := t.index[key]; i == notChanged {
+			t.index[key] = len(t.changes)
 		} else if ok {
 			t.changes[i].now = now
 			return
 		}
 	}
-	t.changes = append(t.changes, keyChange{old, now})
+	t.changes = append(t.changes, keyChange{key, old, now})
 }
 
 func (t *txnRun) rollBack() {
 	for _, c := range t.changes {
-		if c.before.exists() || c.now.exists() {
-			t.replaceItem(c.now, &c.before)
+		if before := c.before.item(c.key); before.exists() || c.now.exists() {
+			t.replaceItem(c.now, &before)
 		}
 	}
 }
@@ -246,9 +248,9 @@ func (t *txnRun) commit() {
 	for _, c := range t.changes {
 		switch {
 		case c.now.exists():
-			t.history.add(Change{Revision: revision, Kind: statepb.Change_SET, Name: c.now.Key, Previous: c.before.Revision, Item: c.now})
-		case c.before.exists():
-			t.history.add(c.before.deleted(statepb.Change_DELETE, revision))
+			t.history.add(Change{Revision: revision, Kind: statepb.Change_SET, Name: c.key, Previous: c.before.revision, Item: c.now})
+		case c.before.revision != 0:
+			t.history.add(Change{Revision: revision, Kind: statepb.Change_DELETE, Name: c.key, Previous: c.before.revision})
 		}
 	}
 	t.report(first)

@@ -57,13 +57,19 @@ func balance(b *branch, i int) {
 	child, next := mutableChild(b, i), mutableChild(b, i+1)
 	b.remove(i+1, i+2)
 
-	switch total := child.len() + next.len(); {
-	case child.len() == 0:
-		b.values[i] = next
-	case total <= pageKeys:
+	total := child.len() + next.len()
+	if total <= pageKeys {
 		child.shareWith(next, total)
-	default:
-		child.shareWith(next, total/2)
-		b.insert(i+1, next.key(0), next)
+		return
 	}
+	child.shareWith(next, total/2)
+	b.insert(i+1, next.key(0), next)
+}
+
+// removeLeaf removes the child i. A neighbor takes over its range.
+func removeLeaf(b *branch, i int) {
+	if i == 0 { // the first key stays
+		b.values[0], i = b.values[1], 1
+	}
+	b.remove(i, i+1)
 }

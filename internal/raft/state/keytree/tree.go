@@ -17,7 +17,7 @@ type Tree[V any] struct {
 
 // View reads a tree. The zero value is empty.
 type View[V any] struct {
-	root  node // nil before the first key
+	root  node // nil without keys
 	count int
 }
 
@@ -37,16 +37,20 @@ func (v *View[V]) Get(key string) *V {
 		return nil
 	}
 
-	n := v.root
-	for b, ok := n.(*branch); ok; b, ok = n.(*branch) {
-		n = b.values[childFor(b, key)]
-	}
-
-	leaf := n.(*page[V])
+	leaf := v.leafFor(key)
 	if i, found := leaf.search(key); found {
 		return &leaf.values[i]
 	}
 	return nil
+}
+
+// leafFor returns the leaf to which a key belongs. There must be a root.
+func (v *View[V]) leafFor(key string) *page[V] {
+	n := v.root
+	for b, ok := n.(*branch); ok; b, ok = n.(*branch) {
+		n = b.values[childFor(b, key)]
+	}
+	return n.(*page[V])
 }
 
 // Ascend calls fn for the keys that are not below from, in order, until it returns false. The view
@@ -113,53 +117,4 @@ func (t *Tree[V]) put(n node, key string) *V {
 		t.count++
 	}
 	return &leaf.values[i]
-}
-
-// Delete removes a key and returns its value, or false if there is none.
-func (t *Tree[V]) Delete(key string) (old V, found bool) {
-	value := t.Get(key)
-	if value == nil {
-		return old, false
-	}
-	old = *value
-	t.deleteFromLeaf(key, 1)
-	return old, true
-}
-
-// DeleteRun removes the first n keys that are not below from, a page at a time. They must exist.
-func (t *Tree[V]) DeleteRun(from string, n int) {
-	for left := t.count - n; t.count > left; {
-		t.Ascend(from, func(key string, _ *V) bool {
-			from = key
-			return false
-		})
-		t.deleteFromLeaf(from, t.count-left)
-	}
-}
-
-// deleteFromLeaf removes a key that exists and those after it in its leaf, up to limit in all.
-func (t *Tree[V]) deleteFromLeaf(key string, limit int) {
-	t.root = t.root.mutable(t.epoch)
-	t.delete(t.root, key, limit)
-	if b, ok := t.root.(*branch); ok && b.count == 1 {
-		t.root = b.values[0]
-	}
-}
-
-// delete is deleteFromLeaf below a mutable page.
-func (t *Tree[V]) delete(n node, key string, limit int) {
-	switch p := n.(type) {
-	case *branch:
-		i := childFor(p, key)
-		child := mutableChild(p, i)
-		t.delete(child, key, limit)
-		if child.len() < minKeys {
-			balance(p, max(i-1, 0))
-		}
-	case *page[V]:
-		i, _ := p.search(key)
-		end := min(i+limit, p.count)
-		p.remove(i, end)
-		t.count -= end - i
-	}
 }

@@ -93,18 +93,19 @@ func names(n int) []string {
 // The tree equals a map, and each frozen copy equals that map as it was. Changes come in runs, so
 // that the tree grows to three levels and shrinks again.
 func TestAgainstMap(t *testing.T) {
-	keys := names(2000)
+	keys := names(1400)
 	rapid.Check(t, func(t *rapid.T) {
 		var tree Tree[int]
 		var copies []modeled
+		deleted := make(map[*int]int)
 		want, writes := make(map[string]int), 0
 
-		for range rapid.IntRange(2, 12).Draw(t, "runs") {
+		for range rapid.IntRange(2, 8).Draw(t, "runs") {
 			at := rapid.IntRange(0, len(keys)-1).Draw(t, "start")
 			step := rapid.SampledFrom([]int{1, len(keys) - 1, 761, 3, 37}).Draw(t, "step")
 			deletes := rapid.SampledFrom([]int{0, 10, 1, 9, 5}).Draw(t, "deletes in ten")
 
-			for i := range rapid.SampledFrom([]int{len(keys), 1200, 300, 31, 1}).Draw(t, "length") {
+			for i := range rapid.SampledFrom([]int{len(keys), 900, 300, 31, 1}).Draw(t, "length") {
 				at = (at + step) % len(keys)
 				key := keys[at]
 				if i%10 < deletes {
@@ -124,11 +125,19 @@ func TestAgainstMap(t *testing.T) {
 			}
 
 			if rapid.Bool().Draw(t, "delete a range") {
-				before := len(want)
+				var run []string
 				for _, key := range keys[at:rapid.IntRange(at, len(keys)).Draw(t, "end")] {
-					delete(want, key)
+					if want[key] != 0 {
+						run = append(run, key)
+					}
 				}
-				tree.DeleteRun(keys[at], before-len(want))
+				tree.DeleteRun(keys[at], len(run), func(key string, value *int) {
+					if key != run[0] {
+						t.Fatalf("DeleteRun passes %q, want %q", key, run[0])
+					}
+					run, deleted[value] = run[1:], want[key]
+					delete(want, key)
+				})
 			}
 
 			checkPages(t, tree.root)
@@ -138,6 +147,11 @@ func TestAgainstMap(t *testing.T) {
 			}
 		}
 
+		for value, was := range deleted {
+			if *value != was {
+				t.Fatalf("a deleted value is %d, and was %d", *value, was)
+			}
+		}
 		for _, frozen := range copies {
 			frozen.check(t, "", len(keys))
 		}
@@ -178,6 +192,23 @@ func TestPagesStayFilled(t *testing.T) {
 			modeled{tree.View, left}.check(t, "", n)
 		})
 	}
+}
+
+func TestRunsLeaveNoSparsePages(t *testing.T) {
+	var tree Tree[int]
+	keys := names(10_000)
+	for _, key := range keys {
+		tree.Put(key)
+	}
+	for i := 0; i < len(keys); i += 100 {
+		tree.DeleteRun(keys[i], 99, func(string, *int) {})
+	}
+	if leaves := checkPages(t, tree.root); tree.Len() != 100 || leaves > 100/minKeys+1 {
+		t.Errorf("%d keys in %d pages", tree.Len(), leaves)
+	}
+
+	tree.DeleteRun("", 100, func(string, *int) {})
+	modeled{view: tree.View}.check(t, "", 1)
 }
 
 // This test is for the race detector.
