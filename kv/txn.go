@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -152,9 +153,20 @@ func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
 	return result, nil
 }
 
+// txnCommand has the messages of a transaction's command in one allocation.
+type txnCommand struct {
+	command statepb.Command
+	op      statepb.Command_Txn
+	txn     statepb.Txn
+	then    [1]*statepb.Op // enough for most
+}
+
 // encode returns t for the log. It opens this node's session if t writes ephemeral keys.
-func (s *Store) encode(ctx context.Context, t *Transaction) (*statepb.Txn, error) {
-	txn := &statepb.Txn{}
+func (s *Store) encode(ctx context.Context, t *Transaction) (*statepb.Command, error) {
+	all := new(txnCommand)
+	txn := &all.txn
+	all.command.Op, all.op.Txn = &all.op, txn
+
 	for _, c := range t.conditions {
 		if c.encoded == nil {
 			return nil, fmt.Errorf("%w: empty condition", ErrInvalid)
@@ -162,15 +174,15 @@ func (s *Store) encode(ctx context.Context, t *Transaction) (*statepb.Txn, error
 		txn.Conditions = append(txn.Conditions, c.encoded)
 	}
 	var err error
-	if txn.Then, err = s.encodeOps(ctx, t.then); err == nil {
-		txn.Otherwise, err = s.encodeOps(ctx, t.otherwise)
+	if txn.Then, err = s.appendOps(ctx, all.then[:0], t.then); err == nil {
+		txn.Otherwise, err = s.appendOps(ctx, nil, t.otherwise)
 	}
-	return txn, err
+	return &all.command, err
 }
 
-func (s *Store) encodeOps(ctx context.Context, ops []Op) ([]*statepb.Op, error) {
-	encoded := make([]*statepb.Op, len(ops))
-	for i, op := range ops {
+func (s *Store) appendOps(ctx context.Context, encoded []*statepb.Op, ops []Op) ([]*statepb.Op, error) {
+	encoded = slices.Grow(encoded, len(ops))
+	for _, op := range ops {
 		if op.encoded == nil {
 			return nil, fmt.Errorf("%w: empty operation", ErrInvalid)
 		}
@@ -185,7 +197,7 @@ func (s *Store) encodeOps(ctx context.Context, ops []Op) ([]*statepb.Op, error) 
 			set := op.encoded // not modified: t may be committed several times
 			op.encoded = &statepb.Op{Key: set.Key, Value: set.Value, TtlMs: set.TtlMs, Session: session.ID}
 		}
-		encoded[i] = op.encoded
+		encoded = append(encoded, op.encoded)
 	}
 	return encoded, nil
 }

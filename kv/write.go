@@ -71,12 +71,12 @@ func (s *Store) DeletePrefix(ctx context.Context, prefix string, conditions ...C
 
 // change commits one operation. Conditions without a key are about that of the operation.
 func (s *Store) change(ctx context.Context, what, name string, op Op, conditions []Condition) (*statepb.Result, error) {
-	t := Txn().Then(op)
+	t := &Transaction{then: []Op{op}}
 	for _, c := range conditions {
 		if c.encoded != nil && c.encoded.Name == "" && op.encoded.Kind != statepb.Op_DELETE_PREFIX {
 			c = c.Of(name)
 		}
-		t.If(c)
+		t.conditions = append(t.conditions, c)
 	}
 	r, err := s.commit(ctx, what, name, t)
 	if err != nil || r.Code == statepb.Result_OK {
@@ -92,14 +92,14 @@ func (s *Store) change(ctx context.Context, what, name string, op Op, conditions
 
 // commit proposes a transaction. The code of the result is OK or CONDITION_FAILED.
 func (s *Store) commit(ctx context.Context, what, name string, t *Transaction) (*statepb.Result, error) {
-	txn, err := s.encode(ctx, t)
+	command, err := s.encode(ctx, t)
 	if err != nil {
 		return nil, outcome.With(what, name, err, outcome.NotDone)
 	}
-	if size := txn.SizeVT(); size > MaxTxn {
+	if size := command.GetTxn().SizeVT(); size > MaxTxn {
 		return nil, notDone(what, name, fmt.Errorf("%w: a transaction of %d bytes, the limit is %d", ErrTooLarge, size, MaxTxn))
 	}
-	r, err := s.replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_Txn{Txn: txn}})
+	r, err := s.replica.Propose(ctx, command)
 	if err != nil {
 		return nil, outcome.With(what, name, err, outcome.Unknown)
 	}
