@@ -58,7 +58,7 @@ func (b *bench) compareWithLimit(w io.Writer, limit harness.Limit) {
 
 func (b *bench) measure() error {
 	for _, step := range []func() error{
-		b.startAll, b.measureIdle, b.measureGrid, b.measureUpdates, b.measureZones, b.measureSlowDisk,
+		b.startAll, b.measureIdle, b.measureGrid, b.measureUpdates, b.measureAllocations, b.measureZones, b.measureSlowDisk,
 		b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra,
 	} {
 		if err := step(); err != nil {
@@ -177,6 +177,9 @@ func (b *bench) sample(m harness.Case) (*harness.Sample, error) {
 	err := m.System.WithStableLeader(m.Variant, func(node int) error {
 		l := &loadJob{Loop: harness.Loop{Callers: m.Callers, Warmup: b.Warmup, Window: b.Window, PIDs: m.System.PIDs()},
 			Op: operation(m.Op), Node: node}
+		if m.Variant == amongMillion {
+			l.Keys = b.million
+		}
 		return m.System.Worker(node).Call(b.Warmup+b.Window+2*harness.DrainTimeout, "load", l, &s)
 	})
 	return &s, err

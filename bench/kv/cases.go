@@ -17,6 +17,7 @@ var grid = []struct {
 	{reads, harness.Leader},
 	{reads, harness.Follower},
 	{localReads, harness.Follower},
+	{lists, harness.Follower},
 }
 
 // isLibrary reports whether a system is a Raft library, around which this benchmark builds a store.
@@ -26,9 +27,13 @@ func isLibrary(name string) bool {
 
 // supports reports whether the system is measured with an operation. NATS has no linearizable reads.
 // Of the libraries only puts at the leader are measured, which leave least to the store around them.
+// Lists only compare builds of kith.
 func supports(sys *harness.System, op operation, at harness.Variant) bool {
 	if isLibrary(sys.Name) {
 		return op == puts && at == harness.Leader
+	}
+	if op == lists {
+		return sys.Embedded
 	}
 	return sys.Name != "nats" || op != reads
 }

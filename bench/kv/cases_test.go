@@ -22,10 +22,10 @@ func TestFilter(t *testing.T) {
 		etcd, nats int
 		kills      bool
 	}{
-		{"", 20, 20, 20, 20, true},
+		{"", 24, 24, 24, 24, true},
 		{"^puts leader c=64$", 1, 0, 1, 1, false},
 		{"^puts leader over HTTP c=64$", 0, 1, 1, 1, false},
-		{"over HTTP", 0, 20, 20, 20, true},
+		{"over HTTP", 0, 24, 24, 24, true},
 		{"CPU per 10k puts", 2, 2, 2, 2, false},
 		{"leader killed", 0, 0, 0, 0, true},
 		{"idle", 0, 0, 0, 0, false},

@@ -31,6 +31,10 @@ var registry = harness.Registry[client]{
 		"snapshot": func() harness.Job[client] { return new(snapshotJob) },
 		"watch":    func() harness.Job[client] { return new(watchJob) },
 		"fill":     func() harness.Job[client] { return new(fillJob) },
+
+		"counted":     func() harness.Job[client] { return new(countedJob) },
+		"allocations": func() harness.Job[client] { return new(allocationsJob) },
+		"collect":     func() harness.Job[client] { return new(collectJob) },
 	},
 }
 

@@ -45,7 +45,11 @@
 //
 // For "change to 99 % of 1000 watchers", 1,000 callers in one process watch a key of the leader, which
 // changes seven times in each round. The result is the median of the times from the start of a put until
-// 990 of them know of it. They share -conns clients; kith's are those of package client.
+// 990 of them know of it. They share -conns clients; kith's are those of package client. In the line
+// "with their own clients", each caller has a client and a connection, in both systems.
+//
+// For "allocations of a put", 256 callers at the leader do a tenth of -million puts. The result counts the
+// objects that the three servers allocate meanwhile. "local lists" read 100 keys each, in kith only.
 //
 // For "CPU of a handover", 200 or 2,000 HTTP clients wait for one lock of the leader, and each closes its
 // connection when it has the lock. The result is the leader's CPU time for 150 handovers, divided by 150.
@@ -66,7 +70,9 @@
 //
 // -extra also measures the memory of a million keys (anonymous resident
 // pages after a garbage collection, without etcd's mapped database); the time from the start of a killed
-// server until it has caught up; and for kith the slowest put while the leader makes a snapshot.
+// server until it has caught up; and for kith the slowest put while the leader makes a snapshot, the CPU
+// time of a garbage collection in an idle follower, and the catch-up of a follower that has lost its state.
+// "puts among a million keys" need a -time of several seconds, so that the windows contain collections.
 //
 // # Results
 //

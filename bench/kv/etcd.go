@@ -21,15 +21,23 @@ func etcdServer(ctx context.Context, s harness.Spec) (client, func(), error) {
 }
 
 // etcdClient spreads callers over its connections, as etcd's own benchmark does.
-type etcdClient struct{ *servers.EtcdClients }
+type etcdClient struct {
+	*servers.EtcdClients
+	members []harness.Member
+}
 
 func etcdLoad(_ context.Context, s harness.Spec) (client, func(), error) {
-	c := &etcdClient{servers.NewEtcdClients(s)}
+	c := &etcdClient{servers.NewEtcdClients(s), s.Members}
 	return c, c.Close, nil
 }
 
 // Probe implements [harness.Prober].
 func (c *etcdClient) Probe(ctx context.Context, node int) error { return probe(ctx, c, node) }
+
+// resized implements resizer.
+func (c *etcdClient) resized(ctx context.Context, n int) (client, func(), error) {
+	return etcdLoad(ctx, harness.Spec{Members: c.members, Conns: n})
+}
 
 func (c *etcdClient) conns(_ context.Context, node, n int) ([]conn, error) {
 	pool, err := c.Pool(node, n)

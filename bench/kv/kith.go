@@ -54,6 +54,12 @@ func (c kithConn) readLocal(ctx context.Context, key string) error {
 	return err
 }
 
+// listAround lists the 100 keys that differ from key in the last two digits.
+func (c kithConn) listAround(ctx context.Context, key string) error {
+	_, err := c.stale.List(ctx, key[:len(key)-2])
+	return err
+}
+
 // update implements updater.
 func (c kithConn) update(ctx context.Context, key string, fn func([]byte) []byte) error {
 	_, err := c.store.Update(ctx, key, func(old []byte) ([]byte, error) { return fn(old), nil })

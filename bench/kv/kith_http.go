@@ -25,6 +25,11 @@ func kithLoad(_ context.Context, s harness.Spec) (client, func(), error) {
 	return &httpClient{members: s.Members, http: c, size: s.Conns}, c.CloseIdleConnections, nil
 }
 
+// resized implements resizer.
+func (c *httpClient) resized(ctx context.Context, n int) (client, func(), error) {
+	return kithLoad(ctx, harness.Spec{Members: c.members, Conns: n})
+}
+
 func (c *httpClient) conns(_ context.Context, node, n int) ([]conn, error) {
 	url := "http://" + c.members[node].ExtraAddr()
 	conns := make([]conn, n)

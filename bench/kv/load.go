@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 
 	"github.com/kith-go/kith/bench/harness"
 )
@@ -15,11 +16,16 @@ const (
 	keyCount  = 10_000
 )
 
+func keyName(i int) string { return fmt.Sprintf("bench/%08d", i) }
+
+// usualKeys returns the keys that all systems have. They are read-only.
+var usualKeys = sync.OnceValue(func() []string { return keyNames(keyCount) })
+
 // keyNames returns the first n keys.
 func keyNames(n int) []string {
 	keys := make([]string, n)
 	for i := range keys {
-		keys[i] = fmt.Sprintf("bench/%08d", i)
+		keys[i] = keyName(i)
 	}
 	return keys
 }
@@ -31,6 +37,7 @@ const (
 	puts       operation = "puts"
 	reads      operation = "linearizable reads"
 	localReads operation = "local reads"
+	lists      operation = "local lists"
 )
 
 // loadJob is a closed loop in which each caller does Op.
@@ -38,6 +45,7 @@ type loadJob struct {
 	harness.Loop
 	Op   operation
 	Node int // that serves the callers
+	Keys int // how many it uses, if not keyCount
 }
 
 // ProfileName implements [harness.Profiled].
@@ -49,12 +57,20 @@ func (l *loadJob) Run(ctx context.Context, c client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if l.Keys > 0 { // a million prepared names would be work for the collector, too
+		return l.Loop.Run(ctx, func(i int) func(context.Context) error { return l.Op.among(conns[i], l.Keys, keyName) })
+	}
 	keys := keyNames(keyCount)
 	return l.Loop.Run(ctx, func(i int) func(context.Context) error { return l.Op.with(conns[i], keys) })
 }
 
 // with returns a function that does the operation with a random key. Updates all use the same key.
 func (op operation) with(to conn, keys []string) func(context.Context) error {
+	return op.among(to, len(keys), func(i int) string { return keys[i] })
+}
+
+// among is with for the keys that name returns for 0 to n-1.
+func (op operation) among(to conn, n int, name func(int) string) func(context.Context) error {
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	value := make([]byte, valueSize)
 	do := map[operation]func(context.Context, string) error{
@@ -64,9 +80,10 @@ func (op operation) with(to conn, keys []string) func(context.Context) error {
 		},
 		reads:      to.read,
 		localReads: to.readLocal,
+		lists:      func(ctx context.Context, key string) error { return to.(kithConn).listAround(ctx, key) },
 		updates:    func(ctx context.Context, _ string) error { return increment(ctx, to) },
 	}[op]
-	return func(ctx context.Context) error { return do(ctx, keys[random.IntN(len(keys))]) }
+	return func(ctx context.Context) error { return do(ctx, name(random.IntN(n))) }
 }
 
 // fillJob writes the first Keys keys through Node.

@@ -24,7 +24,7 @@ type options struct {
 func parse(args []string) (*options, error) {
 	var o options
 	flags := flag.NewFlagSet("kv", flag.ContinueOnError)
-	flags.BoolVar(&o.extra, "extra", false, "also measure memory, snapshots and restarts with a million keys")
+	flags.BoolVar(&o.extra, "extra", false, "also measure memory, collections, puts, snapshots and restarts with a million keys")
 	flags.IntVar(&o.million, "million", 1_000_000, "number of keys for -extra")
 	flags.StringVar(&o.against, "against", "", "also measure kith in another build of this benchmark, at this `path`")
 	flags.Float64Var(&o.rate, "rate", 500, "operations per second across zones")

@@ -15,7 +15,7 @@ func TestSmoke(t *testing.T) {
 		systems, only string
 		figures       []string
 	}{
-		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|^updates|killed.*write$|memory per|restart`, []string{
+		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|^updates|killed.*write$|memory per|restart|^puts among|collection|allocations`, []string{
 			`puts leader c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`puts leader over HTTP c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`linearizable reads follower c=64: kith \d+/s etcd \d+/s ratio \d+\.\d`,
@@ -24,6 +24,9 @@ func TestSmoke(t *testing.T) {
 			`leader killed to first write: kith \S+ ms etcd \S+ ms ratio \d+\.\d`,
 			`memory per million keys in one server: kith \S+ MiB etcd \S+ MiB ratio \S+`,
 			`restart of a killed server with a million keys: kith \S+ ms etcd \S+ ms ratio \d+\.\d`,
+			`puts among a million keys c=64: kith \d+/s etcd \d+/s ratio \S+`,
+			`CPU of a collection with a million keys: kith \S+ ms`,
+			`allocations of a put in three nodes: kith \S+`,
 		}},
 		{"kith", `handover|paused`, []string{
 			`limit for one caller: \d+ writes per second .*`,

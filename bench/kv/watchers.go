@@ -19,7 +19,10 @@ const (
 	watchPause = 100 * time.Millisecond
 )
 
-func watchName(path string) string {
+func watchName(separate bool, path string) string {
+	if separate {
+		return fmt.Sprintf("change to 99 %% of %d watchers with their own clients%s", watchers, path)
+	}
 	return fmt.Sprintf("change to 99 %% of %d watchers of its key%s", watchers, path)
 }
 
@@ -29,14 +32,32 @@ type watcher interface {
 	watch(ctx context.Context, key string, changed func()) error
 }
 
+// resizer is implemented by clients whose callers share connections.
+type resizer interface {
+	// resized returns a new client with up to n connections to a server, and a function that closes it.
+	resized(ctx context.Context, n int) (client, func(), error)
+}
+
 // watchJob changes a key that many callers watch.
-type watchJob struct{ Node int }
+type watchJob struct {
+	Node     int
+	Separate bool // each caller has its own client and connection
+}
 
 // ProfileName implements [harness.Profiled].
-func (q *watchJob) ProfileName() string { return "watchers" }
+func (q *watchJob) ProfileName() string { return fmt.Sprintf("watchers-separate-%v", q.Separate) }
 
 // Run returns a *time.Duration: the time from a put until 99 % of the callers know of it, the median of all puts.
 func (q *watchJob) Run(ctx context.Context, c client) (any, error) {
+	if q.Separate {
+		separate, stop, err := c.(resizer).resized(ctx, watchers)
+		if err != nil {
+			return nil, err
+		}
+		defer stop()
+		c = separate
+	}
+
 	conns, err := c.conns(ctx, q.Node, watchers)
 	if err != nil {
 		return nil, err
@@ -92,25 +113,32 @@ func (q *watchJob) Run(ctx context.Context, c client) (any, error) {
 
 // measureWatchers measures the systems whose clients can watch keys from another process.
 func (b *bench) measureWatchers() error {
+	if err := b.watchRounds(false); err != nil {
+		return err
+	}
+	return b.watchRounds(true)
+}
+
+func (b *bench) watchRounds(separate bool) error {
 	for round := range b.Rounds {
 		for _, sys := range harness.InTurns(round, b.systems) {
-			wanted := slices.ContainsFunc(b.filter.PathsOf(sys), func(path string) bool { return b.filter.Match(watchName(path)) })
+			wanted := slices.ContainsFunc(b.filter.PathsOf(sys), func(path string) bool { return b.filter.Match(watchName(separate, path)) })
 			if !wanted || sys.Embedded || sys.Name == "nats" || sys.Name == etcdJSON {
 				continue
 			}
 
-			took, err := b.watchOnce(sys)
+			took, err := b.watchOnce(sys, separate)
 			if err != nil {
 				return err
 			}
 			harness.Progress("%d watchers, round %d of %d: %s%s %s", watchers, round+1, b.Rounds, sys.Name, sys.Path, harness.FormatDuration(took))
-			b.report.AddMetric(watchName(""), "ms", sys, harness.Milliseconds(took))
+			b.report.AddMetric(watchName(separate, ""), "ms", sys, harness.Milliseconds(took))
 		}
 	}
 	return nil
 }
 
-func (b *bench) watchOnce(sys *harness.System) (took time.Duration, err error) {
+func (b *bench) watchOnce(sys *harness.System, separate bool) (took time.Duration, err error) {
 	if err := sys.Cluster.Resume(); err != nil {
 		return 0, err
 	}
@@ -118,7 +146,7 @@ func (b *bench) watchOnce(sys *harness.System) (took time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := sys.Worker(leader).Call(2*watchChanges*watchPause+harness.DrainTimeout, "watch", &watchJob{leader}, &took); err != nil {
+	if err := sys.Worker(leader).Call(2*watchChanges*watchPause+harness.DrainTimeout, "watch", &watchJob{leader, separate}, &took); err != nil {
 		return 0, err
 	}
 	return took, sys.Cluster.Pause()

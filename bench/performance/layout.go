@@ -21,6 +21,7 @@ type row struct {
 // rivalNames maps the names in the output of the suites to those in the documents.
 var rivalNames = map[string]string{
 	"alone":      "kith alone",
+	"baseline":   baselineName,
 	"capacity":   "kith at its capacity",
 	"celery":     "Celery",
 	"dragonboat": "dragonboat",
@@ -73,6 +74,16 @@ var tables = []table{
 		{label: "leader killed to first write", figure: "leader killed to first write"},
 		{label: "leader killed to first write over HTTP", figure: "leader killed to first write over HTTP"},
 		{label: "change to 99 % of 1,000 watchers over HTTP", figure: watchersP99, without: "nats"},
+		{label: "the same with a client for each watcher", figure: "change to 99 % of 1000 watchers with their own clients over HTTP", without: "nats"},
+	}},
+	{"million puts", "million", []string{"baseline"}, []row{
+		{label: millionPuts, figure: millionPuts, callers: []int{64}},
+	}},
+	{"million costs", "million", []string{"baseline"}, []row{
+		{label: "CPU time of a collection with a million keys", figure: collectionCPU},
+		{label: "memory of these keys in one node", figure: "memory per million keys in one server"},
+		{label: "catch-up of an empty node", figure: "catch-up of an empty server with a million keys"},
+		{label: putAllocations, figure: putAllocations},
 	}},
 	{"key CPU", "kv", []string{"etcd", "nats"}, []row{
 		{label: "CPU time of 10,000 puts at the leader", figure: "CPU per 10k puts leader c=64"},
@@ -308,6 +319,9 @@ const (
 	catchUpFactor = "peak memory after a catch-up to state"
 	limitedMemory = "peak memory after a catch-up with GOMEMLIMIT"
 
+	millionPuts    = "puts among a million keys"
+	collectionCPU  = "CPU of a collection with a million keys"
+	putAllocations = "allocations of a put in three nodes"
 	watchersP99    = "change to 99 % of 1000 watchers of its key over HTTP"
 	watchersMemory = "memory of a write of 1 MB with 200 paused watchers over HTTP"
 	handoverGrowth = "CPU of a handover, 2000 waiters to 200, over HTTP"
@@ -331,6 +345,9 @@ var targets = []target{
 	{"etcd", "linearizable reads follower", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads leader over HTTP", []int{64}, []float64{1.6}},
 	{"etcd", "updates of one key", []int{64}, []float64{10}},
+	{"dragonboat", "puts leader", []int{256}, []float64{1.15}},
+	{"baseline", millionPuts, []int{64}, []float64{1.3}},
+	{"baseline", collectionCPU, nil, []float64{1.5}},
 	{"etcd", "zones: put p99 at the leader", nil, []float64{1.1}},
 	{"etcd", "zones: read p99 at the leader", nil, []float64{1.3}},
 	{"etcd", "zones: read p99 at a follower", nil, []float64{1.3}},
@@ -389,6 +406,7 @@ type ceiling struct {
 }
 
 var ceilings = []ceiling{
+	{putAllocations, figure{value: 26}},
 	{handoverGrowth, figure{value: 2}},
 	{watchersMemory, figure{value: 40, unit: "MiB"}},
 	{lateFailures, figure{value: 1}},

@@ -57,6 +57,9 @@ func (r runner) build(ctx context.Context, s suite) error {
 			return fmt.Errorf("build with cgo: %w", err)
 		}
 	}
+	if s.needsBaseline {
+		return r.buildBaseline(ctx, s)
+	}
 	return nil
 }
 
@@ -114,6 +117,9 @@ func (r runner) measure(ctx context.Context, s suite, commit string) error {
 	args := slices.Concat(strings.Fields(settings), s.selection)
 	if s.needsCgo {
 		args = append(args, "-cgo", r.path(s.name+"-cgo"))
+	}
+	if s.needsBaseline {
+		args = append(args, "-against", r.path(s.name+"-baseline"))
 	}
 
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not finished after %v", limit))

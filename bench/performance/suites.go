@@ -11,6 +11,8 @@ type suite struct {
 	test bool
 	// needsCgo means that a second build with cgo runs a rival, and is passed as -cgo.
 	needsCgo bool
+	// needsBaseline means that a second build with an earlier release is passed as -against.
+	needsBaseline bool
 	// selection contains flags that leave out measurements that no table shows.
 	selection []string
 	// The flags for the default run, for -long and for -smoke. The page shows them.
@@ -31,6 +33,16 @@ var suites = []suite{
 		long:      "-time 1s -rounds 21 -kills 11",
 		smoke:     "-time 50ms -rounds 1 -kills 1",
 		limit:     12 * time.Minute,
+	},
+	{
+		name:          "million",
+		dir:           "kv",
+		needsBaseline: true,
+		selection:     []string{"-systems", "kith", "-extra", "-only", `^puts among|collection|^allocations|^memory per|^catch-up`},
+		short:         "-time 4s -rounds 5",
+		long:          "-time 20s -rounds 9",
+		smoke:         "-quick",
+		limit:         8 * time.Minute,
 	},
 	{
 		name:      "zones",
