@@ -64,8 +64,11 @@ func rangeItems(items *keytree.View[version], prefix, delimiter, after string) i
 // directoryOf returns key up to and including the first delimiter after its prefix, or false if
 // there is none.
 func directoryOf(key, prefix, delimiter string) (string, bool) {
+	if delimiter == "" {
+		return "", false
+	}
 	i := strings.Index(key[len(prefix):], delimiter)
-	if delimiter == "" || i < 0 {
+	if i < 0 {
 		return "", false
 	}
 	return key[:len(prefix)+i+len(delimiter)], true
