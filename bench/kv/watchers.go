@@ -17,6 +17,8 @@ const (
 	watchChanges = 7 // in each round
 	// watchPause is the time between two changes, in which all watchers wait again.
 	watchPause = 100 * time.Millisecond
+	// watchLimit limits a round, which may first open a connection for each watcher.
+	watchLimit = time.Minute
 )
 
 func watchName(separate bool, path string) string {
@@ -146,7 +148,7 @@ func (b *bench) watchOnce(sys *harness.System, separate bool) (took time.Duratio
 	if err != nil {
 		return 0, err
 	}
-	if err := sys.Worker(leader).Call(2*watchChanges*watchPause+harness.DrainTimeout, "watch", &watchJob{leader, separate}, &took); err != nil {
+	if err := sys.Worker(leader).Call(watchLimit, "watch", &watchJob{leader, separate}, &took); err != nil {
 		return 0, err
 	}
 	return took, sys.Cluster.Pause()
