@@ -29,6 +29,8 @@ type sightings struct {
 
 	// latest is the one of these that has changed last.
 	latest netip.AddrPort
+	// claimed is the address that it has advertised in its last handshake.
+	claimed netip.Addr
 }
 
 // answered notes that the member has answered at addr.
@@ -70,7 +72,7 @@ func newAddressBook() *AddressBook {
 	return &AddressBook{changed: make(chan struct{}, 1), entries: make(map[string]sightings)}
 }
 
-// Addresses returns the addresses that this link tries beside the host name of a member.
+// Addresses returns the addresses that this link tries beside the listed one of a member.
 func (l *Link) Addresses() *AddressBook { return l.book }
 
 // Add notes a control address of the member with this name.
@@ -114,7 +116,10 @@ func (b *AddressBook) update(name string, change func(*sightings)) {
 // noteAnswer notes that other has answered a dial at addr, if it is a member of this node's cluster.
 func (l *Link) noteAnswer(other Identity, addr net.Addr) {
 	if at, err := addrPort(addr); err == nil && l.isMember(other) {
-		l.book.update(other.Name, func(s *sightings) { s.answered(at) })
+		l.book.update(other.Name, func(s *sightings) {
+			s.answered(at)
+			s.claimed = other.Addr.Addr()
+		})
 	}
 }
 
@@ -122,7 +127,10 @@ func (l *Link) noteAnswer(other Identity, addr net.Addr) {
 func (l *Link) noteCaller(other Identity, addr net.Addr) {
 	if from, err := addrPort(addr); err == nil && l.isMember(other) && other.Addr.IsValid() {
 		at := netip.AddrPortFrom(from.Addr(), other.Addr.Port())
-		l.book.update(other.Name, func(s *sightings) { s.hint(&s.caller, at) })
+		l.book.update(other.Name, func(s *sightings) {
+			s.hint(&s.caller, at)
+			s.claimed = other.Addr.Addr()
+		})
 	}
 }
 

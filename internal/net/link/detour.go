@@ -11,11 +11,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 )
 
 // A host name is one of several ways to a member. If DNS is down, slow or stale, the member's
-// addresses in the AddressBook are tried as well: these are detours.
+// addresses in the AddressBook are tried as well: these are detours. An IP address has detours only
+// if the member itself advertises another one, so NAT and a second network cause none.
 //
 // Such an address may belong to another cluster by now, and a member's hello recruits an empty node
 // (S1). So a detour begins with a probe that names neither this node nor its cluster. The call is
@@ -25,6 +27,9 @@ import (
 const (
 	// nameHeadStart is how long a host name is tried alone.
 	nameHeadStart = 250 * time.Millisecond
+	// listedHeadStart is the same for an IP address. It is longer, because a member that still
+	// answers there must win against its clone.
+	listedHeadStart = time.Second
 	// newsInterval is how often a detour that waits looks for new addresses.
 	newsInterval = nameHeadStart
 	// locatePatience is how long Resolve checks other addresses when DNS has answered.
@@ -33,17 +38,29 @@ const (
 	anonymous = "(address check)"
 )
 
-// hasDetours reports whether a call goes to a host name, and other addresses are known.
+// hasDetours reports whether a call may go to other addresses, and some are known.
 func (l *Link) hasDetours(self Identity, call Call) bool {
-	host, _, err := net.SplitHostPort(call.Addr)
-	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || mutation.Bug(mutation.DialNameOnly) {
+	if self.ClusterID == "" || mutation.Bug(mutation.DialNameOnly) {
 		return false
 	}
-	return self.ClusterID != "" && len(l.book.get(call.Name).besides(nil)) > 0
+
+	seen := l.book.get(call.Name)
+	if listed, err := netip.ParseAddrPort(call.Addr); err == nil {
+		return call.Follow && seen.claimed.IsValid() && seen.claimed != listed.Addr().Unmap()
+	}
+	return len(seen.besides(nil)) > 0
 }
 
-// dialWithDetours dials a host name and, if that fails or is slow, the other addresses of the
-// member. The first connection wins. The error is the member's own refusal, else that of the name.
+// headStartOf returns how long an address is tried alone.
+func (l *Link) headStartOf(addr string) time.Duration {
+	if _, err := netip.ParseAddrPort(addr); err == nil {
+		return l.cfg.Late.Allow(listedHeadStart, late.Handshake)
+	}
+	return nameHeadStart
+}
+
+// dialWithDetours dials call.Addr and, if that fails or is slow, the other addresses of the member.
+// The first connection wins. The error is the member's own refusal, else that of call.Addr.
 func (l *Link) dialWithDetours(ctx context.Context, self Identity, call Call) (net.Conn, Identity, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -60,7 +77,7 @@ func (l *Link) dialWithDetours(ctx context.Context, self Identity, call Call) (n
 		byName <- d
 	}()
 
-	headStart := time.NewTimer(nameHeadStart)
+	headStart := time.NewTimer(l.headStartOf(call.Addr))
 	defer headStart.Stop()
 
 	var name, detour dialled
@@ -136,7 +153,7 @@ func (l *Link) dialDetour(ctx context.Context, self Identity, call Call, tried [
 		return dialled{err: errNoDetour}
 	}
 
-	call.Addr = addr.String()
+	call.Addr, call.Follow = addr.String(), false
 	d.conn, d.other, d.err = l.dial(ctx, self, call)
 	return d
 }
@@ -186,11 +203,18 @@ func (l *Link) find(ctx context.Context, name string, byName []netip.Addr) netip
 	return netip.AddrPort{}
 }
 
-// identify returns the node at an address, zero if none answers. It learns nothing about this one.
-func (l *Link) identify(ctx context.Context, addr string) Identity {
+// Identify returns the node at an address, which learns nothing about this one. It blocks and fails
+// as Dial does. The identity is also set if the node refuses.
+func (l *Link) Identify(ctx context.Context, addr string) (Identity, error) {
 	caller := Identity{Cluster: l.self.Cluster, Name: anonymous, Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), 0)}
-	_, other, err := l.dial(ctx, caller, Call{Addr: addr, Purpose: Probe})
-	return cmp.Or(other, RefuserOf(err))
+	_, other, err := l.dialAs(ctx, caller, Call{Addr: addr, Purpose: Probe})
+	return cmp.Or(other, RefuserOf(err)), err
+}
+
+// identify is Identify, and returns zero if no node answers.
+func (l *Link) identify(ctx context.Context, addr string) Identity {
+	other, _ := l.Identify(ctx, addr)
+	return other
 }
 
 // runsAt reports whether the member with this name answers at addr.

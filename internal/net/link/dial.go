@@ -28,29 +28,36 @@ type Call struct {
 	RaftID uint64
 	// Advertise replaces this node's IP address in the hello, unless it is zero.
 	Advertise netip.Addr
+	// Follow makes a call to an IP address follow a member that has moved. Without it, the result
+	// is about that address alone.
+	Follow bool
 }
 
 // Dial connects to a control port, and returns the connection and the identity of the
 // node there. A Probe or LargeProbe returns no connection.
 //
-// If the call has a name and a host name, Dial also tries the addresses of that member in the
-// [AddressBook]. The error is then that of the host name, unless the member itself has refused.
+// If the call has a name, and a host name or Follow, Dial also tries the addresses of that member
+// in the [AddressBook]. The error is then that of Addr, unless the member itself has refused.
 //
 // It blocks until the handshake is over, no longer than ctx, and at most five seconds unless nodes are late or a
 // recent handshake at this address has timed out. Every error is a *PeerError around the network's error,
 // a *Refusal, or one of the errors of this package.
 func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) {
+	self := l.identity()
+	if call.Advertise.IsValid() {
+		self.Addr = netip.AddrPortFrom(call.Advertise, self.Addr.Port())
+	}
+	return l.dialAs(ctx, self, call)
+}
+
+// dialAs is Dial with self in the hello.
+func (l *Link) dialAs(ctx context.Context, self Identity, call Call) (net.Conn, Identity, error) {
 	extra, end := l.slow.begin(call.Addr)
 	defer end()
 	ctx, cancel := l.cfg.Late.WithTimeoutCause(ctx, handshakeTimeout+extra, handshakeHops, errSlowHandshake)
 	defer cancel()
 	stop := context.AfterFunc(l.ctx, cancel)
 	defer stop()
-
-	self := l.identity()
-	if call.Advertise.IsValid() {
-		self.Addr = netip.AddrPortFrom(call.Advertise, self.Addr.Port())
-	}
 
 	conn, id, err := l.dial(ctx, self, call)
 	if err == nil {

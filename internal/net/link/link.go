@@ -234,6 +234,9 @@ func (l *Link) openOnce(ctx context.Context, host string) error {
 	return nil
 }
 
+// Network returns the network on which the link listens and dials.
+func (l *Link) Network() Network { return l.cfg.Network }
+
 // Addr returns the advertised control address.
 func (l *Link) Addr() netip.AddrPort {
 	if addr := l.moved.Load(); addr != nil {
