@@ -41,7 +41,8 @@ type Config struct {
 	// gets the host's name, and keeps that as long as it has its state directory. Later starts need
 	// no answer from there, nor Join: the node remembers the list. A node that was removed from the
 	// cluster is added again when it starts. A list grows to [MaxPeers] nodes in this way.
-	// A start with another Name or Advertise changes the node's entry.
+	// A start with another Name or Advertise changes the node's entry. So does a start at another IP
+	// address, without a peers file or Advertise. Members that have all moved meet through Join.
 	//
 	// A node that has a list, and no state, also looks for its cluster at these addresses: a
 	// cluster that it finds there wins over the list. If it finds empty nodes with other lists, one
@@ -55,8 +56,9 @@ type Config struct {
 	// finds. Otherwise the nodes form one when all addresses answer, and at least Expect nodes have
 	// all found each other there. Further nodes join. Start waits for this as long as its context
 	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
-	// addresses in Join, unless JoinPort is set. If its IP address can change, set Advertise to a
-	// stable host name; a name in Join whose first part is the node's name serves as one.
+	// addresses in Join, unless JoinPort is set. If the list has a stopped node at that address,
+	// Start waits until that entry moves or is removed. A name in Join whose first part is the
+	// node's name serves as Advertise.
 	//
 	// Expect empty nodes whose Join leads to no member form a second cluster. So prefer fixed names
 	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.

@@ -250,7 +250,7 @@ func (n *Node) raftConfig(lists startlist.Lists, self *endpoint.Config) raftnode
 		Name:             n.Name(),
 		PID:              n.endpoint.Self.PID,
 		Incarnation:      uint64(n.endpoint.ID),
-		Self:             n.Self(),
+		Self:             n.endpoint.Self.Clone(),
 		Peers:            list.Get,
 		Locate:           func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
 		Contacts:         n.contacts,

@@ -157,7 +157,13 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		}
 	}
 
-	// Gossip waits for a member, and the host names of all may lead to former addresses.
+	if e.MayHaveMoved() {
+		if err := n.raft.CheckHolder(ctx); err != nil {
+			return n.gossipError(ctx, err)
+		}
+	}
+
+	// Gossip waits for a member, and the list may lead only to former addresses.
 	waiting, stop := context.WithCancel(n.running)
 	defer stop()
 	n.wg.Go(func() { n.raft.Survey(waiting) })

@@ -42,6 +42,8 @@ type Config struct {
 	Advertise string      // the host alone
 	Self      *peers.Peer // the node's entry in the list
 	OwnsEntry bool        // the node has joined, so it may change the address in its entry
+	NoOwnList bool        // its list comes from a member or the expected nodes
+	KeepPort  bool        // see peerlist.JoinRequest
 	Observer  *peers.Peer // the entry that an observer runs with, which is in no list; set by Observe
 	Joined    string      // the ID of the cluster that has accepted this node; set by Join and Observe
 	Feature   uint64      // see link.Identity
@@ -171,6 +173,7 @@ func (e *Endpoint) warn(list *peers.Peers) {
 	case e.Advertise.IsLoopback() && remote && len(list.Peers) > 1:
 		e.cfg.Log.Warn("this node's address is on loopback, where the peers on other hosts cannot reach it; give it an ip_address",
 			"name", e.Self.Name, "host", e.Self.Host(), "resolves_to", e.Advertise)
+	case e.MayHaveMoved(): // members will find out
 	case !e.Advertise.IsLoopback() && !e.cfg.Host.Simulated && e.cfg.JoinHost() == "" && !slices.Contains(e.cfg.Host.Addresses, e.Advertise):
 		e.cfg.Log.Warn("this node's address is not one of this machine's: listening on all of them, as behind NAT; check the name",
 			"name", e.Self.Name, "addr", e.Advertise)
@@ -207,7 +210,7 @@ func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
 		}
 		return fmt.Sprintf("%s is now named %s in the peers list", e.Self.Name, list.Peers[i].Name) + remedy
 	}
-	if e.FormerHost != "" && peerlist.HasHost(now, e.FormerHost) { // this node is changing that
+	if e.FormerHost != "" && peerlist.HasHost(now, e.FormerHost) || e.IsMovable() && now.IPAddr != "" { // this node is changing that
 		now = now.Clone()
 		peerlist.SetHost(now, e.Self.Host())
 	}

@@ -38,6 +38,8 @@ const (
 // latest first. It must be called before the node listens.
 func (e *Endpoint) Recall(former []netip.Addr) {
 	switch {
+	case e.MayHaveMoved() && slices.Contains(former, e.Advertise): // behind NAT, it was never the machine's
+		e.Advertise = closestAddress(e.cfg.Host.Addresses, e.Advertise, e.Advertise)
 	case !e.provisional:
 	case e.IsOwn(e.Advertise): // a guess: the name has not resolved
 		if len(former) > 0 {

@@ -35,7 +35,11 @@ func (t Transport) Dial(ctx context.Context, name, addr string) (net.Conn, error
 
 // Probe returns which node listens at an address.
 func (t Transport) Probe(ctx context.Context, name, addr string) (membership.Greeting, error) {
-	_, id, err := t.dial(ctx, link.Call{Name: name, Addr: addr, Purpose: link.Probe})
+	// Only the search for a missing peer follows it. Other probes ask about the address itself.
+	m, _ := t.Fence.gossip.Member(name)
+	missing := name != t.Name && m.Status != membership.StatusAlive && m.Status != membership.StatusLeaving
+
+	_, id, err := t.dial(ctx, link.Call{Name: name, Addr: addr, Purpose: link.Probe, Follow: missing})
 	return greeting(id), err
 }
 

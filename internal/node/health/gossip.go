@@ -104,7 +104,7 @@ func (d *diagnosis) livePeers(n *Node) {
 	for _, m := range n.Live {
 		if m.ListedAt != "" {
 			d.add(peerMoved, m.Name, "%s is at %s, the peers list says %s", m.Name, m.Addr, m.ListedAt).
-				remedy(": restart it to apply the list")
+				remedy(": restart it to apply the list or, if its machine has moved, read its log")
 		}
 		if m.Unreachable {
 			d.add(peerUnreachable, m.Name, "%s at %s is alive but cannot be reached from here: %s", m.Name, m.Addr, m.Reason).

@@ -32,6 +32,9 @@ type JoinRequest struct {
 	Port uint16 `json:"port,omitempty"` // of messages; 0 means that of the member, or the next free one at the same address
 	// ControlPort is that of a new entry with Port; 0 means the default.
 	ControlPort uint16 `json:"control_port,omitempty"`
+	// KeepPort rules out the next free port, except on loopback: the node waits while another entry
+	// has its address. Releases before 0.9.0 ignore it.
+	KeepPort bool `json:"keep_port,omitempty"`
 	// Zone is that of a new entry. Earlier releases ignore it.
 	Zone string `json:"zone,omitempty"`
 	// Entry is the whole new entry, from the node's own file. Releases before 0.6.0 ignore it.
@@ -64,6 +67,8 @@ type JoinReply struct {
 	Later bool         `json:"later,omitempty"` // the reason will probably pass
 	// Everywhere means that all members would give this reason.
 	Everywhere bool `json:"everywhere,omitempty"`
+	// From is the address from which a DialBack has come. Releases before 0.9.0 leave it out.
+	From netip.Addr `json:"from,omitzero"`
 }
 
 // CheckMember returns an error if the request must not be sent to the member with this name and
@@ -100,6 +105,31 @@ func CheckObserver(list *peers.Peers, name string) error {
 // address from. It returns list itself if that has the node already, with a present address. The
 // two lists share the entries that do not change.
 func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) (*peers.Peers, error) {
+	before, after := r.Change(list, via, name, from)
+	if after == nil || before != nil && Same(&peers.Peers{Peers: []*peers.Peer{before}}, &peers.Peers{Peers: []*peers.Peer{after}}) {
+		return list, nil
+	}
+
+	var err error
+	joined := shallowCopy(list)
+	switch {
+	case before != nil:
+		err = joined.Update(before.Name, func(entry *peers.Peer) { *entry = *after })
+	case len(list.Peers) >= MaxPeers:
+		err = fmt.Errorf("the peers list has %d nodes, and the limit is %d: remove those that are gone (kith peers remove), "+
+			"or start this one as an observer (Config.Observer, kith agent --observer)", len(list.Peers), MaxPeers)
+	default:
+		err = joined.Add(after)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return joined, nil
+}
+
+// Change returns the entry that the node has in the list, and the one that it asks for, which may
+// collide with others. Each is nil if there is none. The arguments are those of Join.
+func (r JoinRequest) Change(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) (before, after *peers.Peer) {
 	former := name
 	if r.Rename != "" {
 		name = r.Rename
@@ -108,23 +138,14 @@ func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from 
 	// The new name is there already if the answer to an earlier request was lost.
 	for _, known := range []string{name, former} {
 		if before, err := list.Get(known); err == nil {
-			return r.rejoin(list, before, via, name, from)
+			return before, r.rejoin(before, via, name, from)
 		}
 	}
 
 	if r.IfListed {
-		return list, nil
+		return nil, nil
 	}
-	if len(list.Peers) >= MaxPeers {
-		return nil, fmt.Errorf("the peers list has %d nodes, and the limit is %d: remove those that are gone (kith peers remove), "+
-			"or start this one as an observer (Config.Observer, kith agent --observer)", len(list.Peers), MaxPeers)
-	}
-
-	joined := shallowCopy(list)
-	if err := joined.Add(r.entry(list, via, name, from)); err != nil {
-		return nil, err
-	}
-	return joined, nil
+	return nil, r.entry(list, via, name, from)
 }
 
 // entry returns the entry of a new node.
@@ -153,6 +174,9 @@ func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from
 	}
 
 	p.Port, p.ControlPort = via.Port, via.ControlPort
+	if r.KeepPort && !p.IsLoopback() {
+		return p
+	}
 	for taken[p.Port] || taken[p.Control()] {
 		if p.Port++; p.ControlPort > 0 {
 			p.ControlPort++
@@ -161,9 +185,9 @@ func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from
 	return p
 }
 
-// rejoin changes the entry of a node that has returned, if it has another name, PID, port or
-// address now. Host names stay, unless the node advertises another one.
-func (r JoinRequest) rejoin(list *peers.Peers, before, via *peers.Peer, name string, from netip.Addr) (*peers.Peers, error) {
+// rejoin returns the entry of a node that has returned, perhaps with another name, PID, port or
+// address. Host names stay, unless the node advertises another one.
+func (r JoinRequest) rejoin(before, via *peers.Peer, name string, from netip.Addr) *peers.Peer {
 	p := before.Clone()
 	p.Name = name
 	if r.PID != 0 {
@@ -175,15 +199,7 @@ func (r JoinRequest) rejoin(list *peers.Peers, before, via *peers.Peer, name str
 	if r.moves(p) {
 		r.setHost(p, via, from)
 	}
-
-	if Same(&peers.Peers{Peers: []*peers.Peer{before}}, &peers.Peers{Peers: []*peers.Peer{p}}) {
-		return list, nil
-	}
-	joined := shallowCopy(list)
-	if err := joined.Update(before.Name, func(entry *peers.Peer) { *entry = *p }); err != nil {
-		return nil, err
-	}
-	return joined, nil
+	return p
 }
 
 // moves reports whether the address of an existing entry is outdated.

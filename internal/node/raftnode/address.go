@@ -16,43 +16,6 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// PublishAddress asks peers to put Config.Advertise into this node's entry, until one has done so or
-// ctx ends. It is for a node that has started with a list that has its former address. The node
-// cannot edit the list itself, because the voters do not reach it.
-func (n *Node) PublishAddress(ctx context.Context) {
-	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 10 * time.Second}
-	request := peerlist.JoinRequest{Advertise: n.cfg.Advertise, IfListed: true}
-
-	for failures := 1; ; failures++ {
-		err := n.editAddress(ctx, request)
-		if err == nil || ctx.Err() != nil {
-			return
-		}
-
-		if failures >= 4 && failures&(failures-1) == 0 {
-			n.log.Warn("cannot change this node's address in the peers list yet", "addr", n.cfg.Advertise, "error", err)
-		}
-		if !backoff.Sleep(ctx) {
-			return
-		}
-	}
-}
-
-func (n *Node) editAddress(ctx context.Context, request peerlist.JoinRequest) error {
-	var reply peerlist.JoinReply
-	var err error
-	if others := n.others(); len(others) > 0 {
-		reply, err = n.askPeer(ctx, others[rand.IntN(len(others))], request)
-	} else {
-		reply = n.addToList(&pendingJoin{JoinRequest: request, name: n.cfg.Name})
-	}
-
-	if err == nil && reply.Error != "" {
-		err = errors.New(reply.Error)
-	}
-	return err
-}
-
 // CheckAddress asks peers to dial this node's control address until one succeeds, or ctx ends.
 // Meanwhile AddressProblem reports their failures. The node would not notice them otherwise, because
 // its own connections work.
@@ -96,18 +59,19 @@ func (n *Node) TryAddress(ctx context.Context, ip netip.Addr) (reached bool, err
 	}
 	peer := others[rand.IntN(len(others))]
 
-	ctx, cancel := n.cfg.Late.WithTimeout(ctx, 2*joinTimeout, late.Question+peerlist.JoinHops)
-	defer cancel()
 	call := link.Call{Name: peer.Name, Addr: peer.ControlEndpoint(), Purpose: link.Join, Advertise: ip}
-	reply, err := n.request(ctx, call, peerlist.JoinRequest{DialBack: true})
+	reply, err := n.askMember(ctx, call, peerlist.JoinRequest{DialBack: true})
 	return err == nil && reply.Error == "", err
 }
 
 func (n *Node) askPeer(ctx context.Context, peer *peers.Peer, request peerlist.JoinRequest) (peerlist.JoinReply, error) {
+	return n.askMember(ctx, link.Call{Name: peer.Name, Addr: peer.ControlEndpoint(), Purpose: link.Join, Follow: true}, request)
+}
+
+// askMember is request with a time limit.
+func (n *Node) askMember(ctx context.Context, call link.Call, request peerlist.JoinRequest) (peerlist.JoinReply, error) {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, 2*joinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()
-
-	call := link.Call{Name: peer.Name, Addr: peer.ControlEndpoint(), Purpose: link.Join}
 	return n.request(ctx, call, request)
 }
 
@@ -130,16 +94,17 @@ func (n *Node) AddressProblem() string {
 }
 
 // dialBack tries the control address that the caller advertises. Later in the reply means that
-// nothing has answered there.
+// nothing has answered there. The probe is anonymous, because the address may be another cluster's.
 func (n *Node) dialBack(ctx context.Context, hello link.Hello) peerlist.JoinReply {
-	_, _, err := n.link.Dial(ctx, link.Call{Name: hello.Name, Addr: hello.Addr.String(), Purpose: link.Probe})
-
-	// A refusal that is not about the name or the cluster comes from the caller itself.
-	refusal, refused := errors.AsType[*link.Refusal](err)
-	if err == nil || refused && refusal.Code != link.CodeWrongName && refusal.Code != link.CodeCluster {
+	other, err := n.link.Identify(ctx, hello.Addr.String())
+	switch {
+	case other.Name == hello.Name && other.Incarnation == hello.Incarnation:
 		return peerlist.JoinReply{}
+	case other.Name != "":
+		return peerlist.Reject(false, "another node, called %s, runs there", other.Name)
 	}
 
+	_, refused := errors.AsType[*link.Refusal](err)
 	cause, _ := link.DescribeDialError(err)
 	certain := refused || link.FailureOf(err) != link.FailureSilent && link.FailureOf(err) != link.FailureOther
 	return peerlist.Reject(!certain, "%s", cause)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +29,8 @@ const (
 	// how often it checks that. With a handshake at round trips of 300 ms, the sum is below listenTime.
 	voterSilence = 600 * time.Millisecond
 	silenceTick  = 200 * time.Millisecond
+	// learnerSurveyTicks is the time between two surveys of a learner without a leader.
+	learnerSurveyTicks = int(10 * time.Second / silenceTick)
 	// observerSilence is the same for observers, which get a ping each second, and for learners. It is
 	// longer, because there can be hundreds of them.
 	observerSilence = 1400 * time.Millisecond
@@ -62,7 +63,7 @@ func (n *Node) announce() {
 		missing, survey := n.silentPeers(s), false
 		if tick%ticksPerPause == 0 && (s.State == "leader" || s.Leader == "") {
 			missing = append(missing, unconnected(n.announcesTo(s), s)...)
-			survey = s.Leader == "" && s.State != "learner" && slices.ContainsFunc(missing, hasHostName)
+			survey = s.Leader == "" && len(missing) > 0 && (s.State != "learner" || tick%learnerSurveyTicks == 0)
 		}
 
 		var due []*peers.Peer
@@ -122,13 +123,8 @@ func unconnected(list []*peers.Peer, s consensus.Status) []*peers.Peer {
 	return list[:min(len(list), maxAnnouncements)]
 }
 
-func hasHostName(p *peers.Peer) bool {
-	_, err := netip.ParseAddr(p.Host())
-	return err != nil
-}
-
-// dialAll probes the peers. With survey it also looks for members at the addresses to join, whose
-// DNS records may be newer than those of the peers.
+// dialAll probes the peers. With survey it also looks for members at the addresses to join, which
+// may be newer than those of the peers.
 func (n *Node) dialAll(list []*peers.Peer, survey bool) {
 	ctx, cancel := n.cfg.Late.WithTimeout(n.running, announcePause, late.Handshake)
 	defer cancel()
@@ -149,10 +145,10 @@ func (n *Node) dialAll(list []*peers.Peer, survey bool) {
 }
 
 // Survey looks for members at the addresses to join until ctx ends, as announce does after Start.
-// It returns at once unless this node is a member and has peers with host names. Hundreds of nodes
+// It returns at once unless this node is a member. Hundreds of nodes
 // can start together, so only the first peers look.
 func (n *Node) Survey(ctx context.Context) {
-	if len(n.cfg.JoinAddrs) == 0 || n.bootstrap.Identity().Record == nil || !slices.ContainsFunc(n.others(), hasHostName) {
+	if len(n.cfg.JoinAddrs) == 0 || n.bootstrap.Identity().Record == nil {
 		return
 	}
 	first := firstPeers(slices.Clone(n.cfg.Peers().Peers))

@@ -49,7 +49,8 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 	if purpose == link.Observe && addr != "" {
 		name = "" // it may have been renamed; the observer checks the Raft ID
 	}
-	if addr == "" {
+	follow := addr == "" // crash detection needs the result of the address that it gives (S12)
+	if follow {
 		var err error
 		if addr, err = n.locate(name); err != nil {
 			// The member was renamed and this node has not met it since. Any peer may be it: the
@@ -59,7 +60,7 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 			}
 		}
 	}
-	conn, id, err := n.link.Dial(ctx, link.Call{Name: name, Addr: addr, Purpose: purpose, RaftID: to.GetRaftId()})
+	conn, id, err := n.link.Dial(ctx, link.Call{Name: name, Addr: addr, Purpose: purpose, RaftID: to.GetRaftId(), Follow: follow})
 	if err != nil {
 		member.checkRefusal(err)
 		n.passCommitHint(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -50,7 +52,9 @@ func (n *Node) discoveryReport() discovery.Report {
 
 func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {
 	if request.DialBack {
-		return n.dialBack(ctx, hello)
+		reply := n.dialBack(ctx, hello)
+		reply.From = from.Unmap().WithZone("")
+		return reply
 	}
 
 	replica, via := n.current(), n.template()
@@ -72,7 +76,7 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, requ
 	case request.Observer:
 		return n.listForObserver(ctx, replica, hello.Name)
 	}
-	return n.addToList(&pendingJoin{JoinRequest: request, name: hello.Name, from: from, via: via})
+	return n.place(ctx, applicant{JoinRequest: request, name: hello.Name, incarnation: hello.Incarnation, from: from, via: via})
 }
 
 // template returns the entry from which a new one gets its ports and, on the same machine, its
@@ -125,7 +129,7 @@ func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, e
 			return true, nil
 		}
 	}
-	if len(n.cfg.JoinAddrs) == 0 || n.served {
+	if len(n.cfg.JoinAddrs) == 0 || n.served && n.wasListed.Load() {
 		return err != nil, err
 	}
 
@@ -144,12 +148,30 @@ func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, e
 	return true, err
 }
 
-func (n *Node) askToJoin(ctx context.Context, via bootstrap.Contact, request peerlist.JoinRequest) error {
-	reply, err := n.request(ctx, link.Call{Name: via.Name, Addr: via.Addr, Purpose: link.Join}, request)
-	if err == nil && reply.Error != "" {
-		err = errors.New(reply.Error)
+// confirmListed sets wasListed if the list has this node after a linearizable read. A removal that
+// the node's last run has proposed can take effect in this run, but not after that read. It blocks
+// until the replica ends, at most.
+func (n *Node) confirmListed(replica *consensus.Replica) {
+	ctx, backoff := replica.Context(), retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
+	for replica.Barrier(ctx) != nil {
+		if !backoff.Sleep(ctx) {
+			return
+		}
 	}
-	return err
+	if n.agreedEntry() != nil {
+		n.wasListed.Store(true)
+	}
+}
+
+// agreedEntry returns this node's entry in the agreed list, nil if it has none or does not know.
+func (n *Node) agreedEntry() *peers.Peer {
+	list, _ := n.AgreedPeers()
+	self, _ := list.Get(n.cfg.Name)
+	return self
+}
+
+func (n *Node) askToJoin(ctx context.Context, via bootstrap.Contact, request peerlist.JoinRequest) error {
+	return errorOf(n.request(ctx, link.Call{Name: via.Name, Addr: via.Addr, Purpose: link.Join}, request))
 }
 
 // request sends a request to a member that understands it, and returns the reply.
@@ -160,6 +182,9 @@ func (n *Node) request(ctx context.Context, call link.Call, request peerlist.Joi
 	}
 	defer conn.Close()
 
+	if request.IfListed && id.ClusterID != n.ClusterID() { // its list may have the same names
+		return reply, fmt.Errorf("%s at %s is not a member of this cluster", id.Name, call.Addr)
+	}
 	if err := request.CheckMember(id.Name, id.Feature); err != nil {
 		return reply, err
 	}

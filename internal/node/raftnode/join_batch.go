@@ -3,7 +3,6 @@ package raftnode
 import (
 	"cmp"
 	"errors"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -30,10 +29,11 @@ type joinBatch struct {
 
 // pendingJoin is a request that waits for its batch.
 type pendingJoin struct {
-	peerlist.JoinRequest
-	name string
-	from netip.Addr
-	via  *peers.Peer
+	applicant
+	// partners move in the same edit, to free the address that this node asks for.
+	partners []applicant
+	// patient means that the node waits if another entry has that address.
+	patient bool
 
 	// turn receives true if this request has to write the next batch, and false when reply is set.
 	turn  chan bool
@@ -94,10 +94,8 @@ func (n *Node) writeBatch(batch []*pendingJoin) (changed bool) {
 	list, err := n.EditPeers(ctx, func(list *peers.Peers) (*peers.Peers, error) {
 		edits = nil
 		for _, p := range batch {
-			next, err := p.Join(list, p.via, p.name, p.from)
-			if p.reply = (peerlist.JoinReply{}); err != nil {
-				p.reply = peerlist.RejectEverywhere(err)
-			} else if next != list {
+			var next *peers.Peers
+			if next, p.reply = p.apply(list); next != list {
 				list, edits = next, append(edits, p)
 			}
 		}

@@ -100,12 +100,14 @@ type Node struct {
 	notifier consensus.Notifier
 	calls    callGate
 	joins    joinBatch
+	moves    blockedMoves
 	meter    usage.Meter
 
 	observerQueue observerQueue
 	firstMet      chan link.Identity // the first member that an observer has met
 
 	leaving      atomic.Bool            // Leave or Retire was called
+	wasListed    atomic.Bool            // a removal from now on is not that of an earlier run
 	unreachable  atomic.Pointer[string] // see AddressProblem
 	joinWarnings atomic.Pointer[[]string]
 
@@ -200,6 +202,7 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("kith: %w", err)
 	}
 
+	n.wasListed.Store(cfg.Joined != "" || n.bootstrap.Identity().Record == nil)
 	n.replaying, n.endReplay = context.WithCancel(n.running)
 	if cfg.Observer || n.bootstrap.Identity().Record == nil {
 		n.endReplay()
@@ -341,6 +344,9 @@ func (n *Node) runMember() error {
 			level = slog.LevelInfo
 		}
 		n.log.Log(n.running, level, "a cluster of two peers has one voter: while it is down, nothing can be written")
+	}
+	if len(n.cfg.JoinAddrs) > 0 && !n.wasListed.Load() {
+		n.done.Go(func() { n.confirmListed(replica) })
 	}
 	return n.serve(member, replica)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/kith-go/kith/internal/node/discovery"
 	"github.com/kith-go/kith/internal/node/endpoint"
@@ -34,6 +35,10 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 			return nil, false, err
 		}
 	}
+
+	// The seeds lead only to their own port. Another node of this machine may have that, even if it is stopped.
+	neighbor := func(run locate.Run) bool { return run.Dir != d.Former.Dir && run.ClusterID != "" }
+	self.KeepPort = self.Expect > 0 && !slices.ContainsFunc(facts.Runs, neighbor)
 
 	list, err := self.Join(ctx, cfg.Contacts, cfg.JoinPort, d.Former)
 	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, false, err

@@ -95,6 +95,7 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 	}
 	self.Self, self.Cluster, self.OwnsEntry = d.Self, d.Cluster, l.Joined || cfg.Joins
 	self.Key, self.KeyFile = d.Key.Key, d.Key.Path
+	self.NoOwnList = d.Source == locate.FromMember
 	if l.Edits.Standalone {
 		self.Bind = netip.Addr{} // it stays on loopback
 	}

@@ -15,7 +15,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 
-	if n.Endpoint.FormerHost != "" {
+	if n.Endpoint.MustPublish() {
 		wg.Go(func() { n.Raft.PublishAddress(ctx) })
 	}
 
@@ -27,6 +27,9 @@ func (n Node) maintainAddress(ctx context.Context) {
 	wg.Go(func() {
 		ask := func(ip netip.Addr) endpoint.Reach { return n.askReach(ctx, ip) }
 		moved := func(ip netip.Addr) { n.readvertise(ctx, ip) }
+		if n.Endpoint.IsMovable() {
+			n.Raft.SettleAddress(ctx, n.Endpoint.OwnAddresses(), moved)
+		}
 		n.Endpoint.FollowName(ctx, ask, moved)
 		n.Endpoint.FollowMachine(ctx, n.Link.Addr().Addr(), ask, moved, doubt)
 	})

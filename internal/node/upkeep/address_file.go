@@ -27,8 +27,8 @@ const (
 )
 
 // AddressFile has the addresses behind the host names of the peers list, for a start at which DNS
-// is down or stale. They are hints, and the node can do without them. A cluster that is listed by
-// IP addresses has no such file.
+// is down or stale. They are hints, and the node can do without them. A node whose IP address
+// follows its machine also notes that address, to distinguish a move from NAT.
 type AddressFile struct {
 	// Own are the addresses of its machine that this node has advertised, the latest first.
 	Own []netip.Addr `json:"own,omitempty"`
@@ -105,7 +105,7 @@ func (n Node) save(saved *AddressFile) bool {
 		}
 	}
 
-	if own := n.Link.Addr().Addr(); hasHostName(n.Endpoint.Self) && n.Endpoint.IsOwn(own) {
+	if own := n.Link.Addr().Addr(); (hasHostName(n.Endpoint.Self) || n.Endpoint.IsMovable()) && n.Endpoint.IsOwn(own) {
 		former := slices.DeleteFunc(slices.Clone(saved.Own), func(ip netip.Addr) bool { return ip == own })
 		next.Own = slices.Insert(former[:min(len(former), maxOwnAddresses-1)], 0, own)
 	}

@@ -1,0 +1,50 @@
+package endpoint
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/kith-go/kith/peers"
+)
+
+// IsMovable reports whether the IP address in this node's entry follows its machine, because no file
+// or setting of the node states it.
+func (e *Endpoint) IsMovable() bool {
+	ip := e.listedIP()
+	return e.cfg.NoOwnList && e.cfg.Advertise == "" && ip.IsValid() && !ip.IsLoopback()
+}
+
+// MustPublish reports whether the node must make sure that its entry has Config.Advertise. A list
+// that it has only remembered or received may be outdated.
+func (e *Endpoint) MustPublish() bool {
+	return e.FormerHost != "" || e.cfg.NoOwnList && e.cfg.Advertise != ""
+}
+
+// MayHaveMoved reports whether the node is movable, its machine lacks the address of its entry, and
+// no member has confirmed that entry at this start. It may also be behind NAT, or a clone.
+func (e *Endpoint) MayHaveMoved() bool {
+	return e.IsMovable() && e.cfg.Joined == "" && !e.IsOwn(e.listedIP())
+}
+
+// OwnAddresses returns the addresses on which the node listens, first those closest to its entry.
+func (e *Endpoint) OwnAddresses() []netip.Addr {
+	listed := e.listedIP()
+	return slices.SortedStableFunc(slices.Values(e.cfg.Host.Addresses), func(a, b netip.Addr) int {
+		return cmp.Compare(commonBits(b, listed), commonBits(a, listed))
+	})
+}
+
+// EntryAt returns a copy of Self for a node that advertises ip.
+func (e *Endpoint) EntryAt(ip netip.Addr) *peers.Peer {
+	self := e.Self.Clone()
+	if e.IsMovable() {
+		self.IPAddr = ip.String()
+	}
+	return self
+}
+
+func (e *Endpoint) listedIP() netip.Addr {
+	ip, _ := netip.ParseAddr(e.Self.IPAddr)
+	return ip.Unmap()
+}
