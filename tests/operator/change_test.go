@@ -322,7 +322,7 @@ func (o *operator) outage() bool {
 func (o *operator) renameOrMove() bool {
 	m := pick(o.dice, o.machines)
 	if m.readFile() == nil {
-		return false
+		return o.changeAddresses()
 	}
 
 	o.disturb(m)

@@ -21,7 +21,8 @@
 // ended, all machines must serve the same keys, and the votes must be with machines that run,
 // spread over the zones.
 //
-// TestSameConfiguration makes the same checks on machines that form their cluster by Config.Expect:
+// TestSameConfiguration makes the same checks on machines that form their cluster by Config.Expect.
+// Most are listed by IP address. They move, swap and reuse addresses, and start in any order:
 //
 //	go run ./tests/repeat expect:1-1000
 //

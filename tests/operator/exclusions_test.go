@@ -1,6 +1,9 @@
 package operator_test
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // This file has every situation that the test avoids. Each is a limit in docs/guarantees.md. If a
 // seed fails on something else that an operator can do, fix kith: do not add it here.
@@ -91,4 +94,15 @@ func (o *operator) mayCopyDisk(m *machine) bool {
 func (o *operator) prepareRollBack(others []*machine) {
 	o.disturbed = false
 	o.await("the others serve", func() error { return o.serves(others...) })
+}
+
+// joinByService gives the machines that have joined the name of the service, for their next start.
+//
+// Exclusion 5: members find each other only if Join leads to one of them.
+func (o *operator) joinByService() {
+	for _, m := range o.machines {
+		if m.join != "" {
+			m.join = fmt.Sprint(service, ":", messagePort+1000)
+		}
+	}
 }

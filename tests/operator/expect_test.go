@@ -16,7 +16,7 @@ import (
 )
 
 // TestSameConfiguration starts machines that all have the same Join and Expect, and no peers file.
-// They must form one cluster, and keep it through one more procedure.
+// They must form one cluster, and keep it through up to two more procedures.
 func TestSameConfiguration(t *testing.T) {
 	long.Test(t)
 	count := uint64(4)
@@ -44,10 +44,18 @@ func newExpectSetup(seed uint64) setup {
 		writePeers: d.oneIn(5),
 		loss:       pick(d, []float64{0, 0, 0.01}),
 		encrypted:  d.oneIn(20),
-		hostNames:  d.oneIn(2),
+		hostNames:  d.oneIn(3),
 	}
 	s.size = s.expect + d.IntN(3)
 	return s
+}
+
+var expectProcedures = []procedure{
+	{"return elsewhere", 2, (*operator).returnElsewhere},
+	{"empty beside the cluster", 2, (*operator).emptyBesideCluster},
+	{"change addresses", 4, (*operator).changeAddresses},
+	{"reuse an address", 1, (*operator).reuseAddress},
+	{"retire all", 1, (*operator).retireAll},
 }
 
 func (o *operator) runExpected() {
@@ -55,9 +63,12 @@ func (o *operator) runExpected() {
 	o.formExpected()
 	o.settle()
 
-	o.begin(2, "afterwards")
-	if pick(o.dice, []func() bool{o.returnElsewhere, o.emptyBesideCluster})() {
-		o.settle()
+	order := newDice(o.seed, 1)
+	for n := range uint64(2) {
+		p := pick(order, weighted(expectProcedures))
+		if o.begin(2+n, p.name); p.run(o) {
+			o.settle()
+		}
 	}
 
 	o.halt(o.machines...)
@@ -120,13 +131,16 @@ func (o *operator) varyDNS() {
 
 // returnElsewhere stops all machines, and starts them at new addresses.
 func (o *operator) returnElsewhere() bool {
-	if !o.hostNames {
+	if !o.hostNames && o.writePeers { // their files state the addresses
 		return false
 	}
 
 	o.halt(o.machines...)
 	for _, m := range o.machines {
 		o.relocate(m)
+	}
+	if !o.hostNames {
+		o.joinByService()
 	}
 	o.startOneByOne(o.machines)
 	return true
@@ -138,7 +152,9 @@ func (o *operator) emptyBesideCluster() bool {
 	// The stated limit: Join must still lead to a member.
 	join := o.machines[0].join
 	empty := o.expendable(o.expect)
-	isSeed := func(m *machine) bool { return o.source == byService || strings.Contains(join, m.controlAddr()) }
+	isSeed := func(m *machine) bool {
+		return strings.HasPrefix(join, service) || strings.Contains(join, m.controlAddr())
+	}
 	if !slices.ContainsFunc(without(o.machines, empty...), isSeed) {
 		return false
 	}

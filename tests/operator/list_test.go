@@ -246,8 +246,8 @@ func (o *operator) checkList() error {
 	}
 
 	for _, m := range o.machines {
-		if p := entry(o.list, m.name); p == nil || p.Host() != m.host() {
-			return fmt.Errorf("the list lacks %s at %s", m, m.host())
+		if p := entry(o.list, m.name); p == nil || p.ControlEndpoint() != m.controlAddr() {
+			return fmt.Errorf("the list lacks %s at %s", m, m.controlAddr())
 		}
 	}
 	for _, name := range names(o.list) {

@@ -218,6 +218,14 @@ var procedures = []procedure{
 	{"all disks lost", 4, (*operator).allDisksLost},
 }
 
+// weighted repeats each procedure by its weight.
+func weighted(all []procedure) (repeated []procedure) {
+	for _, p := range all {
+		repeated = append(repeated, slices.Repeat([]procedure{p}, p.weight)...)
+	}
+	return repeated
+}
+
 func (o *operator) run() {
 	o.begin(1, "first start")
 	o.firstStart()
@@ -226,11 +234,6 @@ func (o *operator) run() {
 	all := procedures
 	if o.zones != "" {
 		all = slices.Concat(all, zoneProcedures)
-	}
-
-	var weighted []procedure
-	for _, p := range all {
-		weighted = append(weighted, slices.Repeat([]procedure{p}, p.weight)...)
 	}
 
 	count, limit := maxProcedures, maxTime
@@ -243,7 +246,7 @@ func (o *operator) run() {
 
 	order := newDice(o.seed, 1)
 	for done, attempt := 0, uint64(2); done < count && o.journal.now() < limit; attempt++ {
-		p := pick(order, weighted)
+		p := pick(order, weighted(all))
 		o.begin(attempt, p.name)
 		if p.run(o) {
 			o.settle()
