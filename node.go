@@ -49,6 +49,9 @@ type Node struct {
 	logs *logqueue.Queue
 	late *late.Meter
 
+	// network is cfg.Network for all but the checks of DNS, which must notice that it is slow.
+	network *link.Resolving
+
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip
 	fence      *gossip.Fence

@@ -8,6 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
@@ -29,10 +30,11 @@ import (
 // Start starts a node: it reads the peers list, opens the control port and the message port, and
 // contacts the other peers. Without a peers file, and with nothing in cfg that asks for a cluster,
 // the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
-// member has added it to the cluster's list: ten seconds at most, or a minute if the members are
-// busy, and longer if they wait for processors. An observer waits for its cluster as long as ctx
-// allows, and so does a new node with Config.Expect for a member or for the expected nodes. With
-// Config.Expect, a node that a member has answered also takes up to five seconds to catch up.
+// member has added it to the cluster's list: ten seconds at most, or a minute if DNS is slow or
+// the members are busy, and longer if they wait for processors.
+// An observer waits for its cluster as long as ctx allows, and so does a new node with Config.Expect
+// for a member or for the expected nodes. With Config.Expect, a node that a member has answered also
+// takes up to five seconds to catch up.
 //
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
@@ -59,6 +61,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg:     cfg,
 		host:    cfg.host(),
+		network: link.NewResolving(cfg.Network),
 		list:    peerlist.New(),
 		started: make(chan struct{}),
 	}
@@ -211,7 +214,7 @@ func (n *Node) endpointConfig() endpoint.Config {
 		Bind:      bind,
 		Advertise: n.cfg.Advertise,
 		Feature:   state.Feature,
-		Network:   n.cfg.Network,
+		Network:   n.network,
 		Host:      n.host,
 		Log:       n.log,
 	}

@@ -50,7 +50,7 @@ func (n *Node) listenForControl(ctx context.Context) error {
 
 	var err error
 	n.link, err = link.Listen(ctx, link.Config{
-		Network:     n.cfg.Network,
+		Network:     n.network,
 		Bind:        e.Bind,
 		Advertise:   e.Advertise,
 		Cluster:     e.Cluster,

@@ -291,6 +291,7 @@ func (n *Node) shutDown(cause error, grace time.Duration) {
 			// After all others: a closed port tells the peers that this process is dead (S12).
 			errs = append(errs, n.link.Close())
 		}
+		n.network.Close()
 		if n.dirLock != nil {
 			errs = append(errs, n.dirLock.Close())
 		}

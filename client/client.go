@@ -100,13 +100,11 @@ func WithStreamTimeout(d time.Duration) Option {
 //
 // The token is sent with every request; "" sends none. New opens no connection.
 func New(addresses, token string, options ...Option) (*Client, error) {
-	transport := newTransport()
 	c := &Client{
 		current: new(atomic.Int32),
 		clock:   boottime.Clock(),
 		silence: 3 * httpwire.HeartbeatInterval,
 		http: &http.Client{
-			Transport: transport,
 			// The API never redirects, and the token must not go to another server.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
@@ -115,6 +113,8 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 		reads:     newGate(),
 		writes:    newGate(),
 	}
+	transport := c.newTransport()
+	c.http.Transport = transport
 	for _, option := range options {
 		option(c)
 	}
@@ -127,6 +127,7 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 	for _, base := range bases {
 		c.agents = append(c.agents, newAgent(base))
 	}
+	c.setup.needsDNS = allNeedDNS(bases)
 
 	if c.token, err = newBearer(token, c.setup.tokenFile); err != nil {
 		return nil, err
@@ -165,12 +166,11 @@ func parseAddresses(list string, secure bool) (bases []string, err error) {
 }
 
 // newTransport returns the default transport, which reaches URLs and unix sockets.
-func newTransport() *http.Transport {
-	dialer := &net.Dialer{Timeout: 5 * time.Second}
+func (c *Client) newTransport() *http.Transport {
 	return &http.Transport{
 		Proxy: proxyFor,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return dialSocket(ctx, dialer, network, addr)
+			return c.setup.dial(ctx, network, addr, dialTimeout)
 		},
 		ForceAttemptHTTP2:   true,
 		TLSHandshakeTimeout: handshakeTimeout,

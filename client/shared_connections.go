@@ -27,7 +27,7 @@ const (
 
 // newSharedClient returns a client like c.http that uses only HTTP/2.
 func (c *Client) newSharedClient() (*http.Client, error) {
-	transport := newTransport()
+	transport := c.newTransport()
 	transport.Protocols = new(http.Protocols)
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)

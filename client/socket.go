@@ -1,14 +1,11 @@
 package client
 
 import (
-	"context"
 	"encoding/hex"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
-
-	"github.com/kith-go/kith/internal/net/keepalive"
 )
 
 const (
@@ -27,18 +24,15 @@ func requestURL(base string) string {
 	return base
 }
 
-// dialSocket connects to the address of a URL, which may stand for a unix socket.
-func dialSocket(ctx context.Context, d *net.Dialer, network, addr string) (net.Conn, error) {
+// socketAddress returns the unix socket that the address of a URL stands for, else its arguments.
+func socketAddress(network, addr string) (_, _ string) {
 	host, _, _ := net.SplitHostPort(addr)
 	if name, ok := strings.CutSuffix(host, socketHost); ok {
 		if path, err := hex.DecodeString(name); err == nil {
-			network, addr = "unix", string(path)
+			return "unix", string(path)
 		}
 	}
-
-	conn, err := d.DialContext(ctx, network, addr)
-	keepalive.Set(conn)
-	return conn, err
+	return network, addr
 }
 
 // proxyFor is [http.ProxyFromEnvironment], but not for unix sockets.

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/certfile"
-	"github.com/kith-go/kith/internal/net/keepalive"
 )
 
 // handshakeTimeout limits the TLS handshake.
@@ -42,6 +41,7 @@ type setup struct {
 	tls       *tls.Config
 	caFile    string
 	tokenFile string
+	needsDNS  bool // all agents have host names
 }
 
 func (s setup) wantsTLS() bool { return s.tls != nil || s.caFile != "" }
@@ -66,16 +66,11 @@ func (s setup) configureTLS(t *http.Transport) error {
 	t.TLSClientConfig = config.Clone() // for proxies; package http changes it
 
 	t.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: handshakeTimeout}, Config: config.Clone()}
+		config := config.Clone()
 		if roots, err := files.Roots(s.caFile); err == nil { // else those of the start stay
-			dialer.Config.RootCAs = roots
+			config.RootCAs = roots
 		}
-
-		conn, err := dialer.DialContext(ctx, network, addr)
-		if secure, ok := conn.(*tls.Conn); ok {
-			keepalive.Set(secure.NetConn())
-		}
-		return conn, err
+		return s.dialTLS(ctx, network, addr, config)
 	}
 	return nil
 }

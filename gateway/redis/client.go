@@ -10,6 +10,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/kith-go/kith/internal/net/lookup"
 )
 
 const defaultSentinelPort = "26379"
@@ -22,6 +24,7 @@ type target struct {
 	name      string                   // for logs: the address, or the name that Sentinel knows
 	database  int
 	tls       *tls.Config // nil without TLS
+	names     lookup.Resolver
 
 	// Options of the URL; see takeOptions.
 	emptyPassword, emptySentinelPassword, skipVerify bool
@@ -93,10 +96,17 @@ func (t *target) dial(ctx context.Context, network, address string) (net.Conn, e
 		Timeout:         requestTimeout,
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3},
 	}
-	if t.tls == nil {
-		return dialer.DialContext(ctx, network, address)
+	dial := dialer.DialContext
+	if config := t.tls.Clone(); config != nil {
+		if config.ServerName == "" { // the resolver may replace the name with an IP address
+			config.ServerName, _, _ = net.SplitHostPort(address)
+		}
+		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
 	}
-	return (&tls.Dialer{NetDialer: dialer, Config: t.tls}).DialContext(ctx, network, address)
+
+	return t.names.Dial(ctx, address, func(ctx context.Context, address string) (net.Conn, error) {
+		return dial(ctx, network, address)
+	})
 }
 
 // dialHook defers the error of a dial to the first use of the connection.

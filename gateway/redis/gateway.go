@@ -149,6 +149,7 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	taking, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(node.Context(), stop)()
+	defer g.target.names.Close()
 
 	if s := g.target.sentinels; s != nil {
 		defer s.follow(context.WithoutCancel(ctx))() // the last replies need the master, too

@@ -62,9 +62,6 @@ func New(cfg Config) *Engine {
 	if cfg.Network == nil {
 		cfg.Network = system{}
 	}
-	if cfg.Resolve == nil {
-		cfg.Resolve = cfg.Network.Resolve
-	}
 	return &Engine{cfg: cfg, limit: connlimit.New(connlimit.Budget()/2, connlimit.Budget())}
 }
 
@@ -89,6 +86,7 @@ func (e *Engine) Start(setup transport.Setup) error {
 		Clients:   e.cfg.Clients,
 		Heartbeat: e.cfg.Heartbeat,
 		Resolve:   e.cfg.Resolve,
+		DNS:       e.cfg.Network.Resolve,
 		Dial:      e.dial,
 	}, setup)
 	if err != nil {

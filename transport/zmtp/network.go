@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/retry"
 )
 
@@ -38,5 +39,5 @@ func (system) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 func (system) Resolve(ctx context.Context, host string) ([]netip.Addr, error) {
-	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	return lookup.System(ctx, host)
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/redact"
 )
 
@@ -54,7 +55,9 @@ func Escapes(path string) bool {
 // NewTransport returns a transport for the connections to targets.
 func NewTransport() *http.Transport {
 	return &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return lookup.Dial(ctx, &net.Dialer{Timeout: 5 * time.Second}, network, addr)
+		},
 		TLSHandshakeTimeout: 10 * time.Second,
 		IdleConnTimeout:     90 * time.Second,
 		MaxIdleConnsPerHost: 64,

@@ -11,21 +11,26 @@ import (
 )
 
 const (
-	// resolveTimeout limits one DNS lookup.
-	resolveTimeout = 5 * time.Second
+	// resolveTimeout limits the wait for DNS. The system asks its second name server after 5 s.
+	resolveTimeout = 6 * time.Second
 	// maxProbedRecords bounds the addresses of one name that ProbeAll dials.
 	maxProbedRecords = 32
 )
 
 // Records returns IP:PORT for each address that the host of HOST:PORT resolves to, in random order.
-// It blocks for five seconds at most.
+// It blocks for six seconds at most.
 func Records(ctx context.Context, network Network, address string) ([]string, error) {
+	return RecordsWithin(ctx, network, address, resolveTimeout)
+}
+
+// RecordsWithin is [Records] with another limit.
+func RecordsWithin(ctx context.Context, network Network, address string, limit time.Duration) ([]string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	ips, err := network.Resolve(ctx, host)
 	if err != nil {

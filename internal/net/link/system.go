@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/retry"
 )
 
@@ -51,8 +52,5 @@ func (System) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // Resolve returns the addresses of a host name or IP literal.
 func (System) Resolve(ctx context.Context, host string) ([]netip.Addr, error) {
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{ip}, nil
-	}
-	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	return lookup.System(ctx, host)
 }

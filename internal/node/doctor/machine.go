@@ -210,12 +210,18 @@ func localPeers(list *peers.Peers) []*peers.Peer {
 // tryControlPorts tries to reach the control port of each peer, and returns their scheduling delays.
 func tryControlPorts(ctx context.Context, list *peers.Peers, key clusterkey.Key) ([]Port, []time.Duration) {
 	cluster, _ := list.Cluster() // an ignored label is among the warnings of the list
-	cfg := link.Config{Network: link.System{}, Cluster: cmp.Or(cluster, "kith"), Name: "kith-doctor", Key: key}
+	network := link.NewResolving(link.System{})
+	defer network.Close()
+
+	cfg := link.Config{Network: network, Cluster: cmp.Or(cluster, "kith"), Name: "kith-doctor", Key: key}
 	ports, delays := make([]Port, len(list.Peers)), make([]time.Duration, len(list.Peers))
 	var running sync.WaitGroup
 	for i, p := range list.Peers {
 		running.Go(func() {
 			ports[i].Address = p.ControlEndpoint()
+			// A slow lookup must not use up the time of the handshake, which reports any failure.
+			_, _ = link.Records(ctx, network, ports[i].Address)
+
 			var err error
 			delays[i], err = lastingDelay(ctx, cfg, ports[i].Address)
 			if _, refused := errors.AsType[*link.Refusal](err); err == nil || refused { // a node does not answer to everyone

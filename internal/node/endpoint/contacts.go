@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/retry"
 )
 
@@ -26,8 +27,8 @@ const (
 	answerDelay = 3 * time.Second
 
 	// joinTimeout is how long a new node looks for a member that adds it. That becomes busyTimeout
-	// once a member has asked for patience. formerTimeout applies to a node that can start with the
-	// list of its last run.
+	// once a member has asked for patience, and while DNS has not answered. formerTimeout applies to
+	// a node that can start with the list of its last run.
 	joinTimeout   = 10 * time.Second
 	busyTimeout   = time.Minute
 	formerTimeout = 2 * time.Second
@@ -74,6 +75,7 @@ type search struct {
 	running   map[string]bool // by contact
 	answering map[string]bool // the running contacts that have received the request
 	failures  map[string]attempt
+	resolved  time.Time // when the first lookup of a name has last succeeded
 }
 
 // run blocks until a contact accepts, the search is hopeless, its time is over, or ctx ends.
@@ -163,7 +165,17 @@ func (s *search) isOver(waited time.Duration, patient bool) bool {
 	if s.patience == 0 {
 		return s.has(refused) && !s.has(busy)
 	}
-	return waited >= s.busyPatience || !patient && len(s.answering) == 0
+	return waited >= s.busyPatience || !patient && len(s.answering) == 0 && !s.awaitsDNS()
+}
+
+// awaitsDNS reports whether the first lookup of a name still runs, or has ended too recently for its
+// addresses to answer.
+func (s *search) awaitsDNS() bool {
+	return time.Since(s.resolved) < answerDelay || slices.ContainsFunc(s.contacts, func(contact string) bool {
+		_, notIP := netip.ParseAddrPort(contact)
+		_, ended := s.failures[contact]
+		return notIP != nil && !ended
+	})
 }
 
 // take returns the next contact that is not being asked, and begins a round if necessary.
@@ -200,7 +212,7 @@ func (s *search) try(ctx context.Context, contact string, connected chan<- strin
 			}
 		})
 	} else {
-		a.records, a.err = link.Records(ctx, s.network, contact)
+		a.records, a.err = link.RecordsWithin(ctx, s.network, contact, lookup.Timeout)
 	}
 
 	a.contact = contact
@@ -218,6 +230,9 @@ func (s *search) record(a attempt) {
 	delete(s.answering, a.contact)
 	before, known := s.failures[a.contact]
 	s.failures[a.contact] = a
+	if !known && len(a.records) > 0 {
+		s.resolved = time.Now()
+	}
 
 	// Forget the addresses that a name no longer has.
 	for _, gone := range before.records {

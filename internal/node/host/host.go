@@ -59,6 +59,10 @@ func Real(network link.Network) Host {
 // PresentAddresses returns the IP addresses that the machine has now, none if the system does not
 // report them. The caller must not change them.
 func (h Host) PresentAddresses(network link.Network) []netip.Addr {
+	if wrapper, ok := network.(*link.Resolving); ok {
+		network = wrapper.Network
+	}
+
 	// The documentation of kith.Network describes this optional method.
 	if virtual, ok := network.(interface{ Addr() netip.Addr }); ok {
 		return []netip.Addr{virtual.Addr()}

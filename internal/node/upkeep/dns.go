@@ -109,8 +109,8 @@ func describeLookup(p *peers.Peer, err error, alive bool) (problem string, patie
 		return fmt.Sprintf("DNS does not have the host %s, although %s runs%scorrect DNS or the peers list",
 			p.Host(), p.Name, effect), unknownPatience
 	case errors.Is(err, context.DeadlineExceeded) || failure != nil && failure.IsTimeout:
-		return fmt.Sprintf("DNS does not answer the lookup of %s within %v%scheck this machine's name servers",
-			p.Host(), lookupTimeout, effect), dnsPatience
+		return fmt.Sprintf("DNS does not answer the lookup of %s within %v; new connections are delayed or fail: "+
+			"check this machine's name servers", p.Host(), lookupTimeout), dnsPatience
 	}
 	return fmt.Sprintf("DNS fails: %v%scheck this machine's name servers", err, effect), dnsPatience
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/events"
 )
@@ -35,8 +36,10 @@ type Config struct {
 	// ProbeREQ is for engines that detect the end of an accepted connection only by sending: it makes
 	// the node send heartbeats to REQ sockets, too.
 	ProbeREQ bool
-	// Resolve returns the addresses of a host name; nil means the system's resolver.
+	// Resolve returns the addresses of a host name; nil means DNS, through a lookup.Resolver.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
+	// DNS makes one lookup; nil means the system's resolver.
+	DNS func(ctx context.Context, host string) ([]netip.Addr, error)
 	// Dial connects to an address, such as "10.0.0.7:7000". It blocks until ctx ends at the latest.
 	Dial func(ctx context.Context, address string) (Connection, error)
 }
@@ -44,6 +47,7 @@ type Config struct {
 // Node is the part of an engine that knows the peers. It dials them again and again, and decides
 // which connections it accepts. Its methods may be called by any number of goroutines.
 type Node struct {
+	names     lookup.Resolver
 	cfg       Config
 	setup     transport.Setup
 	late      *late.Meter // may be nil
@@ -71,6 +75,9 @@ func NewNode(cfg Config, setup transport.Setup) (*Node, error) {
 	n := &Node{
 		cfg: cfg, setup: events.Resolve(setup), late: late.Behind(setup.Cluster), heartbeat: cfg.Heartbeat, started: time.Now(),
 		peers: map[string]*peer{}, sessions: map[*Session]struct{}{}, keys: newKeyring(cfg.Key, cfg.Clients),
+	}
+	if cfg.Resolve == nil {
+		n.names.Lookup, n.cfg.Resolve = cfg.DNS, n.names.Resolve
 	}
 	if n.heartbeat <= 0 {
 		n.heartbeat = time.Second
@@ -304,6 +311,8 @@ func (n *Node) EndAccepted(dialed *Session, cause error) {
 
 // Close ends all sessions with ErrClosed, and waits until the dialed ones are closed.
 func (n *Node) Close() {
+	defer n.names.Close()
+
 	n.mu.Lock()
 	n.stop() // no goroutine starts any more
 	n.mu.Unlock()

@@ -116,9 +116,6 @@ func (n *Node) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{ip}, nil
 	}
-	if n.cfg.Resolve == nil {
-		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	}
 
 	found, err := n.cfg.Resolve(ctx, host)
 	if err == nil && len(found) == 0 {
