@@ -28,6 +28,9 @@ type Config struct {
 	Link link.Config
 	// Contacts are the addresses to join, as HOST:PORT.
 	Contacts []string
+	// Bind is kith.Config.Bind, zero for the default. Addresses are all those of the machine.
+	Bind      netip.Addr
+	Addresses []netip.Addr
 	// Report is the first one, with the Set of an earlier run. If its entry has no host, Run finds
 	// that out.
 	Report Report
@@ -84,7 +87,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 			}
 		}
 
-		if status.update(found.names(), waits) {
+		if status.update(found.names(), waits, remedies(seeds, found, cfg.Report.Expect)) {
 			backoff.Reset()
 		}
 		backoff.Sleep(ctx)

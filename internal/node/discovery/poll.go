@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/node/peerlist"
 )
 
@@ -52,7 +53,7 @@ func (n *node) poll(ctx context.Context) (seeds []seed, exists bool) {
 
 			for j, record := range records {
 				wg.Go(func() {
-					if answers[j] = n.ask(found, record); answers[j].node.ClusterID != "" {
+					if answers[j] = n.askRecord(found, contact, record); answers[j].node.ClusterID != "" {
 						finish()
 					}
 				})
@@ -62,6 +63,34 @@ func (n *node) poll(ctx context.Context) (seeds []seed, exists bool) {
 	wg.Wait()
 	return seeds, found.Err() != nil && ctx.Err() == nil
 }
+
+// askRecord asks at one record of a contact. The name of this machine can lead to an address at which
+// a bound node does not listen, such as Debian's 127.0.1.1. The bound address then answers for it.
+func (n *node) askRecord(ctx context.Context, contact, record string) answer {
+	a := n.ask(ctx, record)
+	host, port, _ := net.SplitHostPort(contact)
+	if !link.Refused(a.err) || !n.standsForBind(host, a.remote) {
+		return a
+	}
+
+	bound := n.ask(ctx, net.JoinHostPort(n.Bind.String(), port))
+	bound.remote = a.remote
+	return bound
+}
+
+// standsForBind reports whether a host with the record ip means the bound address. Otherwise the
+// record may be that of a stopped member on this machine (S1).
+func (c Config) standsForBind(host string, ip netip.Addr) bool {
+	switch {
+	case !c.Bind.IsValid() || ip == c.Bind || !lookup.Needed(host):
+		return false
+	case isCalledAfter(host, c.Link.Name):
+		return ip.IsLoopback() || slices.Contains(c.Addresses, ip)
+	}
+	return ip.IsLoopback() && !c.Bind.IsLoopback()
+}
+
+func isCalledAfter(host, node string) bool { return strings.HasPrefix(host+".", node+".") }
 
 // ask gets the report of the node at IP:PORT, unless that belongs to a cluster.
 func (n *node) ask(ctx context.Context, addr string) answer {
@@ -149,7 +178,7 @@ func ownName(seeds []seed, self link.Identity) string {
 		host, _, _ := net.SplitHostPort(s.contact)
 		reached := slices.ContainsFunc(s.answers, func(a answer) bool { return a.node.Name == self.Name })
 		shared := slices.ContainsFunc(s.answers, func(a answer) bool { return a.err == nil && a.node.Name != self.Name })
-		if reached && !shared && strings.HasPrefix(host+".", self.Name+".") {
+		if reached && !shared && isCalledAfter(host, self.Name) {
 			return host
 		}
 	}
@@ -158,6 +187,7 @@ func ownName(seeds []seed, self link.Identity) string {
 
 // ownAddress returns the address at which this node has reached itself, else one from which it has
 // reached others, else that of self. IPv4 comes first, and loopback does not count.
+// On several networks, a node reaches itself in each, and prefers the one that leads to others.
 func ownAddress(seeds []seed, self link.Identity) netip.Addr {
 	var reached, sources []netip.Addr
 	for _, s := range seeds {
@@ -171,7 +201,11 @@ func ownAddress(seeds []seed, self link.Identity) netip.Addr {
 			}
 		}
 	}
-	return cmp.Or(lowest(reached), lowest(sources), self.Addr.Addr())
+
+	shared := slices.DeleteFunc(slices.Clone(reached), func(ip netip.Addr) bool {
+		return !slices.Contains(sources, ip) || ip.Is4() != lowest(reached).Is4()
+	})
+	return cmp.Or(lowest(shared), lowest(reached), lowest(sources), self.Addr.Addr())
 }
 
 func lowest(addrs []netip.Addr) netip.Addr {

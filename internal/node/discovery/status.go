@@ -32,7 +32,7 @@ func newStatus(log *slog.Logger, expect int) *status {
 }
 
 // update takes the result of a round, and reports whether it differs from the last one.
-func (s *status) update(found, waits []string) (changed bool) {
+func (s *status) update(found, waits, remedies []string) (changed bool) {
 	if waits = slices.Compact(slices.Sorted(slices.Values(waits))); len(waits) > maxWaits {
 		waits = append(waits[:maxWaits], fmt.Sprintf("and %d more", len(waits)-maxWaits))
 	}
@@ -45,6 +45,9 @@ func (s *status) update(found, waits []string) (changed bool) {
 
 	const message = "waiting for the expected nodes"
 	attrs := []any{"expect", s.expect, "found", join(found), "reason", text}
+	if len(remedies) > 0 {
+		attrs = append(attrs, "remedy", strings.Join(remedies, "; "))
+	}
 	if now := time.Now(); now.After(s.warning) {
 		s.warning = now.Add(warnPause)
 		s.log.Warn(message, attrs...)

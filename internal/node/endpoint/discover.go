@@ -53,6 +53,7 @@ func (c *Config) Discover(ctx context.Context, cfg discovery.Config) (result dis
 	if cfg.Link, err = c.discoveryLink(ctx, self, cfg.Contacts); err == nil {
 		// Behind NAT, a node may not reach its own address.
 		cfg.Contacts = slices.DeleteFunc(slices.Clone(cfg.Contacts), func(addr string) bool { return addr == self.ControlEndpoint() })
+		cfg.Bind, cfg.Addresses = c.Bind, c.Host.Addresses
 		result, err = discovery.Run(ctx, cfg)
 	}
 
