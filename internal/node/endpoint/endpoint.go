@@ -65,11 +65,12 @@ type Endpoint struct {
 	FormerHost string
 
 	cfg         Config
-	bound       netip.Addr // of both ports, zero for all addresses
-	provisional bool       // Advertise is not known to be right; see FollowName
-	unresolved  bool       // the name had no address at the start
-	guessed     bool       // the name resolves to loopback, so Advertise is a guess; see FollowMachine
-	stale       netip.Addr // of an earlier run, to which the name has resolved; see Recall
+	bound       netip.Addr   // of both ports, zero for all addresses
+	provisional bool         // Advertise is not known to be right; see FollowName
+	unresolved  bool         // the name had no address at the start
+	guessed     bool         // the name resolves to loopback, so Advertise is a guess; see FollowMachine
+	records     []netip.Addr // those of the name at the start that the machine has
+	stale       netip.Addr   // of an earlier run, to which the name has resolved; see Recall
 }
 
 // Find determines the endpoint from the list. It waits for DNS, three seconds at most.
@@ -143,6 +144,7 @@ func (e *Endpoint) resolve(ctx context.Context, list *peers.Peers) (netip.Addr, 
 	}
 
 	addr := e.choose(ips)
+	e.records = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return !e.IsOwn(ip) })
 	if addr.IsLoopback() && !e.Self.IsLoopback() {
 		outward := e.outwardAddress(ctx, list, addr)
 		e.guessed = outward != addr

@@ -15,6 +15,8 @@ import (
 const (
 	// machinePause is the time between two looks at the addresses of the machine.
 	machinePause = 5 * time.Second
+	// firstPause replaces it at the start if the address is a guess, and doubles each time.
+	firstPause = 250 * time.Millisecond
 	// maxTries limits the addresses that are tried, and the names that are resolved, in one round.
 	maxTries = 8
 )
@@ -50,6 +52,9 @@ func (e *Endpoint) outwardAddress(ctx context.Context, list *peers.Peers, loopba
 // machine no longer has that one, or it was a guess, and members reach another. If they reach none,
 // it calls unreachable in each round. ask is as for FollowName.
 //
+// On a machine with several networks, the address of the node's name is a guess, too: the hosts file
+// of a container also has networks that its peers are not on.
+//
 // FollowMachine blocks until ctx ends. It returns at once if the address is not the node's choice,
 // or not one of its machine.
 func (e *Endpoint) FollowMachine(ctx context.Context, current netip.Addr, ask func(netip.Addr) Reach, moved func(netip.Addr), unreachable func()) {
@@ -59,7 +64,12 @@ func (e *Endpoint) FollowMachine(ctx context.Context, current netip.Addr, ask fu
 		return
 	}
 
-	for trusted := !e.guessed; wakeup.Sleep(ctx, machinePause); {
+	trusted, pause := true, machinePause
+	if e.guessed || notIP != nil && len(routable(e.cfg.Host.Addresses)) > 1 {
+		trusted, pause = false, firstPause
+	}
+
+	for ; wakeup.Sleep(ctx, pause); pause = min(2*pause, machinePause) {
 		own := e.cfg.Host.PresentAddresses(e.cfg.Network)
 		if len(own) == 0 || trusted && slices.Contains(own, current) {
 			continue
@@ -70,6 +80,8 @@ func (e *Endpoint) FollowMachine(ctx context.Context, current netip.Addr, ask fu
 			unreachable()
 		case reach == Reachable && ip == current:
 			trusted = true
+		case reach == Reachable && e.isOnlyRecord(current) && slices.Contains(own, current) && ask(current) != Unreachable:
+			// One failure is too little to contradict the name.
 		case reach == Reachable:
 			current, trusted = ip, true
 			moved(ip)
@@ -77,9 +89,16 @@ func (e *Endpoint) FollowMachine(ctx context.Context, current netip.Addr, ask fu
 	}
 }
 
+func (e *Endpoint) isOnlyRecord(ip netip.Addr) bool { return len(e.records) == 1 && e.records[0] == ip }
+
+// routable returns the addresses that other machines may reach, in a new slice.
+func routable(addresses []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() })
+}
+
 // firstReachable tries the routable ones of addresses, first those that are closest to like.
 func firstReachable(addresses []netip.Addr, like netip.Addr, ask func(netip.Addr) Reach) (netip.Addr, Reach) {
-	addresses = slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() })
+	addresses = routable(addresses)
 	slices.SortStableFunc(addresses, func(a, b netip.Addr) int { return cmp.Compare(commonBits(b, like), commonBits(a, like)) })
 
 	for _, ip := range addresses[:min(len(addresses), maxTries)] {

@@ -42,6 +42,45 @@ func parseAddrs(text string) (ips []netip.Addr) {
 	return ips
 }
 
+// onTwoNetworks returns the endpoint of a node with a host name that has these records.
+func onTwoNetworks(t *testing.T, network *memnet.Network, records string) *endpoint.Endpoint {
+	t.Helper()
+	cfg, list := machine(network, 1), listAt(1, 2)
+	cfg.Self, cfg.Host.Addresses = list.Peers[0], parseAddrs("172.17.0.1 10.0.0.1")
+	cfg.Self.IPAddr, cfg.Self.Hostname = "", "alpha"
+	cfg.Network = hostsFile{names: map[string]string{"alpha": records}}
+
+	e, err := endpoint.Find(t.Context(), cfg, list, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func TestRestartKeepsNetwork(t *testing.T) {
+	withNetwork(t, func(t *testing.T, network *memnet.Network) {
+		e := onTwoNetworks(t, network, "172.17.0.1 10.0.0.1")
+		if e.Recall(parseAddrs("10.0.0.7")); e.Advertise != addr(1) {
+			t.Errorf("it advertises %v", e.Advertise)
+		}
+	})
+}
+
+func TestOneFailureKeepsAddressOfName(t *testing.T) {
+	withNetwork(t, func(t *testing.T, network *memnet.Network) {
+		next := endpoint.Unreachable
+		ask := func(netip.Addr) (reach endpoint.Reach) {
+			reach, next = next, endpoint.Reachable
+			return reach
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		e := onTwoNetworks(t, network, "10.0.0.1")
+		e.FollowMachine(ctx, e.Advertise, ask, func(ip netip.Addr) { t.Errorf("it moves to %v", ip) }, func() {})
+	})
+}
+
 func TestAddressOfMachine(t *testing.T) {
 	const bridge, lan, next, loopback = "172.17.0.1", "10.0.0.1", "192.168.0.9", "127.0.1.1"
 	observer := func(c *endpoint.Config) { c.Observer = &peers.Peer{Name: "web", IPAddr: lan} }
@@ -59,6 +98,10 @@ func TestAddressOfMachine(t *testing.T) {
 		"name on both":           {loopback + " " + lan, "172.16.0.2", nil, lan, lan, lan, false},
 		"all names on loopback":  {loopback, loopback, nil, lan, lan, loopback, false},
 		"wrong guess":            {loopback, "172.16.0.2", nil, lan, lan, bridge + " " + lan, false},
+		"two networks":           {bridge + " " + lan, "10.0.0.2", nil, lan, lan, bridge + " " + lan, false},
+		"common network first":   {lan + " " + bridge, "172.16.0.2", nil, lan, lan, lan, false},
+		"name on other network":  {bridge, "10.0.0.2", nil, lan, lan, bridge + " " + lan, false},
+		"own name is unknown":    {"", "10.0.0.2", nil, lan, lan, bridge + " " + lan, false},
 		"peer without a record":  {loopback, "", nil, lan, lan, bridge + " " + lan, false},
 		"loopback behind NAT":    {loopback, "10.0.0.2", nil, lan, "", lan, true},
 		"named peer moves":       {lan, "10.0.0.2", nil, next, next, lan + " " + next, false},

@@ -40,6 +40,8 @@ func (e *Endpoint) Recall(former []netip.Addr) {
 	switch {
 	case e.MayHaveMoved() && slices.Contains(former, e.Advertise): // behind NAT, it was never the machine's
 		e.Advertise = closestAddress(e.cfg.Host.Addresses, e.Advertise, e.Advertise)
+	case len(e.records) > 1 && len(former) > 0 && !e.provisional && former[0].Is4() == e.Advertise.Is4():
+		e.Advertise = closestAddress(e.records, former[0], e.Advertise) // the network of the last run
 	case !e.provisional:
 	case e.IsOwn(e.Advertise): // a guess: the name has not resolved
 		if len(former) > 0 {
