@@ -85,8 +85,8 @@ type Config struct {
 	// is on loopback. A standalone node stays on loopback in any case.
 	//
 	// For an observer or a node that joins, it is also the default of Advertise. Start fails if the
-	// node's entry has another address of this machine. The system still chooses the source address
-	// of outgoing connections.
+	// node's entry has another address of this machine, or if members on other machines would have to
+	// list it on loopback. The system still chooses the source address of outgoing connections.
 	Bind string
 	// Observer makes this node an observer: it has the whole API and a copy of the state in memory,
 	// but is in no peers list and never votes. It needs no disk and no stable name, only the key and

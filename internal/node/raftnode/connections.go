@@ -223,7 +223,7 @@ func (n *Node) HandleConn(conn net.Conn, hello link.Hello) {
 		asked := false
 		err := link.Answer(n.running, conn, func(ctx context.Context, question []byte) []byte {
 			asked = true
-			return n.answerJoin(ctx, hello, conn.RemoteAddr(), question)
+			return n.answerJoin(ctx, hello, conn, question)
 		})
 		if !asked && hello.To != "" { // a greeting: the caller lists this node, and is about to start
 			n.greeted(hello)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/discovery"
 	"github.com/kith-go/kith/internal/node/peerlist"
@@ -23,17 +24,17 @@ import (
 const joinTimeout = 10 * time.Second
 
 // answerJoin serves a request to join. It blocks until a majority has agreed, or the time is over.
-func (n *Node) answerJoin(ctx context.Context, hello link.Hello, from net.Addr, question []byte) []byte {
+func (n *Node) answerJoin(ctx context.Context, hello link.Hello, conn net.Conn, question []byte) []byte {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, joinTimeout, peerlist.JoinHops)
 	defer cancel()
 
 	var request peerlist.JoinRequest
 	reply := peerlist.Reject(false, "malformed request to join")
-	if address, err := netip.ParseAddrPort(from.String()); err == nil && json.Unmarshal(question, &request) == nil {
+	if address, err := netip.ParseAddrPort(conn.RemoteAddr().String()); err == nil && json.Unmarshal(question, &request) == nil {
 		if request.Discover {
 			return n.discoveryReport().Encode()
 		}
-		reply = n.join(ctx, hello, address.Addr(), request)
+		reply = n.join(ctx, hello, address.Addr(), connlimit.Host(conn.LocalAddr().String()), request)
 	}
 
 	answer, _ := json.Marshal(reply) // the list came from JSON
@@ -50,7 +51,7 @@ func (n *Node) discoveryReport() discovery.Report {
 	return discovery.ReportOf(n.cfg.Self, n.cfg.Peers())
 }
 
-func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {
+func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {
 	if request.DialBack {
 		reply := n.dialBack(ctx, hello)
 		reply.From = from.Unmap().WithZone("")
@@ -75,6 +76,9 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, requ
 		return peerlist.Reject(true, "the cluster of %s has no leader", n.cfg.Name)
 	case request.Observer:
 		return n.listForObserver(ctx, replica, hello.Name)
+	}
+	if err := request.CheckLoopback(n.cfg.Peers(), via, hello.Name, from, to); err != nil {
+		return peerlist.RejectEverywhere(err)
 	}
 	return n.place(ctx, applicant{JoinRequest: request, name: hello.Name, incarnation: hello.Incarnation, from: from, via: via})
 }
