@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -37,6 +38,8 @@ func main() {
 	defer stop()
 	if err := run(ctx, cfg, *listen, *health); err != nil && ctx.Err() == nil {
 		log.Fatal(err)
+	} else if err != nil {
+		log.Print("stopping: ", err)
 	}
 }
 
@@ -48,6 +51,13 @@ func run(ctx context.Context, cfg kith.Config, listen, health string) error {
 	}
 	defer node.Close()
 
+	// The port is open before /readyz can pass.
+	listener, err := net.Listen("tcp", listen)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+
 	// This serves the probes, and lets the kith command in the container find the node.
 	api, err := httpapi.Start(ctx, node, httpapi.Config{HealthAddr: health})
 	if err != nil {
@@ -55,9 +65,9 @@ func run(ctx context.Context, cfg kith.Config, listen, health string) error {
 	}
 	defer api.Close()
 
-	server := &http.Server{Addr: listen, Handler: newHandler(node), ReadTimeout: requestTimeout}
+	server := &http.Server{Handler: newHandler(node), ReadTimeout: requestTimeout}
 	failed := make(chan error, 1)
-	go func() { failed <- server.ListenAndServe() }()
+	go func() { failed <- server.Serve(listener) }()
 
 	select {
 	case <-ctx.Done():
@@ -67,6 +77,8 @@ func run(ctx context.Context, cfg kith.Config, listen, health string) error {
 	}
 
 	// HTTP drains first, and then the node leaves. The probes are served until the end.
+	// The port closes now, so the load balancer must have dropped this replica; see preStop in
+	// kubernetes.yaml.
 	return errors.Join(err, api.Drain(), server.Shutdown(context.Background()), node.Leave(context.Background()))
 }
 

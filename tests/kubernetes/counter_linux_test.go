@@ -3,9 +3,10 @@ package kubernetes
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,14 @@ const (
 	// counterStep selects testCounter in -steps.
 	counterStep  = "counter"
 	counterImage = "registry.example.com/counter:1"
+
+	// endpointsAge is how late the client may notice that a pod is no longer ready, as a load balancer
+	// does. The preStop of the manifest is longer.
+	endpointsAge = 2 * time.Second
+	// requestPause is the time between two requests.
+	requestPause = 50 * time.Millisecond
+	// rolloutStep is the step in which no request may fail.
+	rolloutStep = "rollout"
 )
 
 // counter is examples/counter on Kubernetes. Its client sends one request at a time, so a lost write
@@ -44,7 +53,7 @@ func (r *rig) testCounter(t *testing.T) {
 		run      func(*testing.T)
 	}{
 		{"start", 3, follow("Start the replicas", "kith keygen", "./kith keygen", "examples/counter/kubernetes.yaml", manifest)},
-		{"rollout", 3, follow("Update the program")},
+		{rolloutStep, 3, follow("Update the program")},
 		{"grow", 5, follow("Add replicas")},
 		{"shrink", 3, follow("Remove replicas")},
 		{"grow with former volumes", 5, follow("Add replicas")},
@@ -55,10 +64,15 @@ func (r *rig) testCounter(t *testing.T) {
 		passed := t.Run(step.name, func(t *testing.T) {
 			defer describeFailure(t)
 
-			c.underLoad(t, func() {
+			requests := c.underLoad(t, func() {
 				step.run(t)
 				c.awaitVoters(t, step.replicas)
 			})
+			t.Logf("%d requests were answered, and %d failed", requests.answered, len(requests.failures))
+			if step.name == rolloutStep && (requests.answered == 0 || len(requests.failures) > 0) {
+				t.Errorf("want an answer to every request:\n%v", errors.Join(requests.failures...))
+			}
+
 			for _, p := range c.pods(t, "counter") {
 				await(t, func() error { return c.count(t, p.Status.PodIP) })
 				if n := p.Status.ContainerStatuses[0].RestartCount; n > 0 {
@@ -101,40 +115,69 @@ func (c *counter) awaitVoters(t *testing.T, n int) (s client.Status) {
 	return s
 }
 
-// underLoad calls fn while the client sends requests to the pods that are ready.
-func (c *counter) underLoad(t *testing.T, fn func()) {
+// tally is the result of the requests during one step.
+type tally struct {
+	answered int
+	failures []error
+}
+
+func (y *tally) add(err error) {
+	if err == nil {
+		y.answered++
+	} else {
+		y.failures = append(y.failures, fmt.Errorf("%s: %w", time.Now().Format(time.StampMilli), err))
+	}
+}
+
+// underLoad calls fn while the client sends requests to the pods that are ready. It retries none.
+func (c *counter) underLoad(t *testing.T, fn func()) *tally {
 	var load sync.WaitGroup
 	defer load.Wait()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 
+	requests := new(tally)
 	load.Go(func() {
-		for ctx.Err() == nil {
+		for turn := 0; wakeup.Sleep(ctx, requestPause); {
 			// Only the nodes can reach the address of a Service. After an error, the next round asks again.
-			out, _ := try("", "kubectl", "get", "endpointslices", "--selector=kubernetes.io/service-name=counter-web",
+			outdated := time.Now().Add(endpointsAge)
+			out, err := try("", "kubectl", "get", "endpointslices", "--selector=kubernetes.io/service-name=counter-web",
 				"--output=jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].addresses[0]}")
-
 			ready := strings.Fields(out)
-			for i := 0; i < 10 && wakeup.Sleep(ctx, 200*time.Millisecond); i++ {
-				ready = slices.DeleteFunc(ready, func(ip string) bool { return c.count(t, ip) != nil })
+
+			for ; wakeup.Sleep(ctx, requestPause) && time.Now().Before(outdated); turn++ {
+				switch {
+				case err != nil:
+				case len(ready) == 0:
+					requests.add(errors.New("no pod is ready"))
+				default:
+					requests.add(c.count(t, ready[turn%len(ready)]))
+				}
 			}
 		}
 	})
 	fn()
+	return requests
 }
 
 // count asks a pod for the next number, and checks it.
 func (c *counter) count(t *testing.T, ip string) error {
-	web := http.Client{Timeout: time.Second}
+	// The program gives up after 5 s. A Service chooses a pod only for a new connection.
+	web := http.Client{Timeout: 6 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	reply, err := web.Post("http://"+ip+":8080/next", "", nil)
 	if err != nil {
 		return err
 	}
 	defer reply.Body.Close()
 
+	body, err := io.ReadAll(reply.Body)
+	if err != nil {
+		return fmt.Errorf("%s answers %s: %w", ip, reply.Status, err)
+	}
+
 	var n int
-	if _, err := fmt.Fscan(reply.Body, &n); err != nil || reply.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s: %v", ip, reply.Status, err)
+	if _, err := fmt.Sscan(string(body), &n); err != nil || reply.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s answers %s: %q", ip, reply.Status, body)
 	}
 	if n <= c.last {
 		t.Errorf("%s answers %d after %d", ip, n, c.last)
