@@ -170,7 +170,7 @@ func (i *idleness) update(p *Peer) {
 	if c != nil {
 		var settled bool
 		uses, settled = c.uses.settled()
-		needed = needed || !settled || c.streams.len() > 0
+		needed = needed || !settled || c.streams.len()+c.httpStreams.len() > 0
 	}
 
 	if needed || c != i.conn || uses != i.uses {

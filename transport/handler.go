@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/net/httpstream"
 )
 
 // HandleOption changes how a handler is called.
@@ -132,7 +134,7 @@ func (s *services) add(v *service) error {
 	err := cmp.Or(v.m.checkEnabled(), checkSubject(v.subject, false))
 	switch {
 	case err != nil:
-	case v.isBuiltin():
+	case v.isBuiltin() && (v.stream == nil || v.subject != httpstream.Subject):
 		err = fmt.Errorf("%w: the prefix kith. is reserved", ErrSubject)
 	case v.concurrency < 1 || v.queue < 0:
 		err = fmt.Errorf("kith: invalid concurrency %d or queue %d", v.concurrency, v.queue)
@@ -224,12 +226,15 @@ func (s *service) start(c *call) {
 	}
 	c.late = s.m.drain.lingers.Load()
 	var refusal status
+	var reason string
 	switch {
 	case s.refuses >= refuseNew, s.refuses == refuseRequests && !c.isOneWay():
 		refusal = s.refusal
 	case s.calls.begin(c):
 		s.m.workers.run(c)
-	case c.stream != nil || !s.calls.enqueue(c):
+	case c.stream != nil:
+		refusal, reason = statusOverloaded, fmt.Sprintf("too many streams for this handler (its Concurrency is %d)", s.concurrency)
+	case !s.calls.enqueue(c):
 		refusal = statusOverloaded
 	}
 	if c.late && refusal == 0 {
@@ -238,7 +243,7 @@ func (s *service) start(c *call) {
 	s.mu.Unlock()
 
 	if refusal != 0 {
-		c.refuse(refusal, "")
+		c.refuse(refusal, reason)
 	}
 	for _, c := range ended {
 		c.refuse(statusExpired, "the caller has gone")

@@ -73,7 +73,7 @@ type Limits struct {
 	Inbound int
 	// StreamWindow is how many bytes of one stream may wait for their reader: 1 MiB.
 	StreamWindow int
-	// Streams is how many streams one connection may have open: 1024.
+	// Streams is how many streams one connection may have open: 1024. Package forward has its own limit.
 	Streams int
 	// Prefixes is how many prefixes one connection may subscribe to: 100,000. At a hub, it also
 	// limits the handlers that a node offers and the subjects that it calls at a time. Those
@@ -122,6 +122,7 @@ type Messenger struct {
 	started  time.Time
 	lastID   atomic.Uint64 // of requests, streams and subscriptions: no ID is used twice
 	inbound  atomic.Int64  // bytes of requests that wait for handlers or are processed
+	grown    atomic.Int64  // bytes of httpGrowth that are in use
 	rejected atomic.Uint64 // see Stats.Refused
 	dropped  atomic.Uint64 // see Stats.Dropped
 	oneWay   oneWayCounters

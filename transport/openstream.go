@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kith-go/kith/internal/net/httpstream"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
@@ -53,11 +54,11 @@ func (c *peerConn) openStream(ctx context.Context, request Message) (s *Stream, 
 		return nil, false, canceled(ctx, outcome.NotDone)
 	}
 	s = newStream(c, c.m.lastID.Add(1), request)
-	if err := c.streams.add(s.id, s, c.m.config.Limits.Streams); err != nil {
+	if err := s.register(); err != nil {
 		return nil, false, notSent(err)
 	}
 	if err := c.send(packet{kind: kindOpen, id: s.id, value: uint32(s.allowed), subject: request.Subject, header: request.Header}); err != nil {
-		c.streams.remove(s.id)
+		s.fail(err)
 		return nil, false, notSent(err)
 	}
 	defer context.AfterFunc(ctx, func() {
@@ -85,7 +86,7 @@ func (c *peerConn) openStream(ctx context.Context, request Message) (s *Stream, 
 // packet, credit, informs the peer that the stream is accepted.
 func (c *peerConn) serveStream(h head) error {
 	service := c.m.services.find(h.subject)
-	if service == nil || service.stream == nil {
+	if service == nil || service.stream == nil || service.subject == httpstream.Subject && c.remote.Name == "" {
 		c.refuse(kindReset, h.id, statusNoHandler, "")
 		return nil
 	}
@@ -94,9 +95,9 @@ func (c *peerConn) serveStream(h head) error {
 	r := &call{conn: c, service: service, request: s.request, stream: s}
 	r.parent = c.m.handlers
 	s.cancel = r.end
-	switch err := c.streams.add(s.id, s, c.m.config.Limits.Streams); {
+	switch err := s.register(); {
 	case errors.Is(err, ErrOverloaded):
-		c.refuse(kindReset, h.id, statusOverloaded, "too many streams on this connection")
+		c.refuse(kindReset, h.id, statusOverloaded, c.m.tooManyStreams())
 		return nil
 	case err != nil:
 		return err

@@ -28,6 +28,7 @@ type peerConn struct {
 	following    atomic.Bool             // dialed: a goroutine keeps handles up to date
 	handles      peerHandlers            // dialed: the subjects that the peer handles
 	streams      inProgress[*Stream]     // both
+	httpStreams  inProgress[*Stream]     // both: those of package forward
 	uses         useCount                // dialed: calls, so that an idle connection can be closed
 	offering     atomic.Bool             // dialed: a goroutine tells the hub of this node's handlers
 	takesRelayed atomic.Bool             // accepted: the subscriber understands kindRelay
@@ -137,6 +138,9 @@ func (c *peerConn) Closed(err error) {
 		for _, s := range c.streams.close(err) {
 			s.fail(err)
 		}
+		for _, s := range c.httpStreams.close(err) {
+			s.fail(err)
+		}
 		for _, r := range c.serving.close(err) {
 			r.abandon()
 		}
@@ -185,10 +189,13 @@ var errDirection = errors.New("kith: packet kind not allowed in this direction")
 func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 	switch h.kind {
 	case kindData, kindEnd, kindReset, kindCredit:
-		if s, ok := c.streams.find(h.id); ok { // otherwise it has ended
+		if s, ok := c.streams.find(h.id); ok {
 			return s.receive(h, body)
 		}
-		return nil
+		if s, ok := c.httpStreams.find(h.id); ok {
+			return s.receive(h, body)
+		}
+		return nil // it has ended
 	case kindRelay, kindGap:
 		return c.receiveRelayed(h, rawHead, body)
 	case kindReply, kindError, kindPublish, kindSubscribed, kindLag, kindProviders, kindRefused:

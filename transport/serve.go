@@ -162,7 +162,7 @@ func (c *call) run() {
 		c.end()
 	}()
 	if c.stream != nil {
-		_ = c.conn.sendWaiting(nil, packet{kind: kindCredit, id: c.stream.id, value: uint32(c.conn.m.config.Limits.StreamWindow)})
+		_ = c.conn.sendWaiting(nil, packet{kind: kindCredit, id: c.stream.id, value: uint32(c.stream.firstWindow())})
 		err = s.stream(c, c.stream)
 	} else {
 		reply, err = s.handler(c, c.request)

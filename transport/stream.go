@@ -15,7 +15,7 @@ const maxChunk = 64 << 10
 var errFlooded = errors.New("kith: the other side of the stream exceeded its credit")
 
 // Stream is a bidirectional stream of bytes to one peer. Bytes arrive in order; an error means that some may be
-// missing. Each side can end its own direction with CloseWrite and continue to read.
+// missing. Each side can end its own direction with CloseWrite and continue to read. It is a [net.Conn].
 //
 // Writes block while the other side has Limits.StreamWindow bytes to read, which bounds the memory of a stream on
 // both sides. When the connection ends both directions fail with ErrUnreachable, ErrPeerRestarted or ErrClosed; what
@@ -32,9 +32,11 @@ type Stream struct {
 	err      error     // both directions have failed
 
 	inbox        bytes.Buffer
-	allowed      int  // bytes that the other side may still send
-	consumed     int  // bytes that were read but not granted again yet
-	ended        bool // the other side sends no more
+	window       int           // the most that may wait in inbox
+	granted      time.Duration // uptime of the last grant
+	allowed      int           // bytes that the other side may still send
+	consumed     int           // bytes that were read but not granted again yet
+	ended        bool          // the other side sends no more
 	readClosed   bool
 	readDeadline deadline
 
@@ -47,7 +49,8 @@ type Stream struct {
 }
 
 func newStream(c *peerConn, id uint64, request Message) *Stream {
-	s := &Stream{conn: c, id: id, request: request, allowed: c.m.config.Limits.StreamWindow}
+	s := &Stream{conn: c, id: id, request: request}
+	s.window, s.allowed = s.firstWindow(), s.firstWindow()
 	s.changed.L = &s.mu
 	return s
 }
@@ -86,13 +89,13 @@ func (s *Stream) Read(p []byte) (n int, err error) {
 		}
 		s.changed.Wait()
 	}
-	if s.inbox.Len() == 0 && s.inbox.Cap() > maxChunk {
+	if s.inbox.Len() == 0 && (s.inbox.Cap() > maxChunk || s.carriesHTTP()) {
 		s.inbox = bytes.Buffer{} // idle streams keep little memory
 	}
 	s.consumed += n
 	grant := 0
-	if s.consumed >= (s.conn.m.config.Limits.StreamWindow+1)/2 && !s.ended && s.err == nil {
-		grant, s.consumed = s.consumed, 0
+	if s.consumed >= (s.window+1)/2 && !s.ended && !s.readClosed && s.err == nil {
+		grant, s.consumed = s.consumed+s.growLocked(), 0
 		s.allowed += grant
 	}
 	s.mu.Unlock()
@@ -116,6 +119,9 @@ func (s *Stream) Write(p []byte) (written int, err error) {
 	}
 	s.writing = true
 	defer s.doneWritingLocked()
+	if s.carriesHTTP() && !s.conn.remote.Dialed {
+		defer s.conn.unflushed.note(s.conn.m) // it is a reply
+	}
 	var wait retryDelay
 	for {
 		switch {
@@ -133,7 +139,7 @@ func (s *Stream) Write(p []byte) (written int, err error) {
 			s.changed.Wait()
 			continue
 		}
-		chunk := p[written:][:min(int64(len(p)-written), s.credit, maxChunk)]
+		chunk := p[written:][:min(int64(len(p)-written), s.credit, maxChunk, int64(s.conn.m.config.Limits.Message))]
 		s.mu.Unlock()
 		err := s.conn.send(packet{kind: kindData, id: s.id, body: chunk})
 		if errors.Is(err, ErrFull) {
@@ -270,7 +276,11 @@ func (s *Stream) receive(h head, body []byte) error {
 			break
 		}
 		s.allowed -= len(body)
-		if !s.readClosed && s.err == nil {
+		switch {
+		case s.readClosed || s.err != nil:
+		case s.carriesHTTP() && s.inbox.Len() == 0: // it has kept no buffer
+			s.inbox = *bytes.NewBuffer(body[:len(body):len(body)])
+		default:
 			s.inbox.Write(body)
 		}
 	case kindEnd:
@@ -297,14 +307,12 @@ func (s *Stream) fail(err error) bool {
 	first := s.err == nil
 	if first {
 		s.err = err
+		s.unregisterLocked()
 		s.changed.Broadcast()
 	}
 	s.mu.Unlock()
-	if first {
-		s.conn.streams.remove(s.id)
-		if s.cancel != nil {
-			s.cancel()
-		}
+	if first && s.cancel != nil {
+		s.cancel()
 	}
 	return first
 }
@@ -312,6 +320,6 @@ func (s *Stream) fail(err error) bool {
 // forgetLocked removes the stream from the connection when no packet can matter any more.
 func (s *Stream) forgetLocked() {
 	if s.endSent && (s.ended || s.readClosed) {
-		s.conn.streams.remove(s.id)
+		s.unregisterLocked()
 	}
 }
