@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
@@ -51,6 +52,8 @@ type Node struct {
 
 	// network is cfg.Network for all but the checks of DNS, which must notice that it is slow.
 	network *link.Resolving
+
+	duties *duty.Host // for package forward, which finds it in ctx
 
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/mutation"
@@ -75,6 +76,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.stragglers = straggler.New(n.log, max(straggler.MinPatience, cfg.DrainTimeout))
 	n.late = late.NewMeter(n.host.AwaitProcessor)
 	n.ctx, n.cancel = context.WithCancelCause(late.NewContext(context.Background(), n.late))
+	n.duties, n.ctx = duty.NewHost(n.ctx)
 	n.running, n.stop = context.WithCancel(n.ctx)
 	n.wg.Go(func() { n.late.Run(n.running) })
 

@@ -30,6 +30,7 @@ const (
 // of holders take their time from these. With a second each for services and the log, all end within
 // Leave's thirteen seconds.
 const (
+	hopsLimit     = time.Second     // of the requests that package forward passes on
 	handOverLimit = 7 * time.Second // gossip follows, with two and a half
 	messagesLimit = 8 * time.Second
 	callsLimit    = 10 * time.Second
@@ -137,6 +138,7 @@ func (n *Node) leave(ctx context.Context, retires bool) error {
 		limit = drained.Add(retireTime).Add
 	}
 	lateWork := n.drainWork(ctx, steps, retires && !n.cfg.Observer)
+	steps.RunUntil(workOvertime, drained.Add(hopsLimit), n.duties.FinishHops)
 	if n.running.Err() != nil {
 		_ = steps.Run(messagesOvertime, n.awaitShutDown) // the next steps report that the node is closed
 	}

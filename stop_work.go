@@ -40,9 +40,11 @@ func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes boo
 	handled := make(chan struct{})
 	functions := n.queues.BeginStop(handled)
 	n.lateCalls.Begin()
+	n.duties.BeginStop()
 	go func() { // finish waits for it
 		defer close(handled)
 		n.messages.DrainRequests(handling)
+		n.duties.AwaitLeaders(handling)
 	}()
 
 	w := workDrain{

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/leasectx"
@@ -41,6 +42,7 @@ type Shard struct {
 	onTrial        atomic.Bool // calls wait, because the function is likely to fail at once
 	draining       chan struct{}
 	signalDraining func()
+	closing        chan struct{} // closed when calls are refused; nil unless it serves HTTP; guarded by mu
 	idle           chan struct{} // closed when calls are refused and none is running
 
 	// done is closed when the function has returned and the shard is idle.
@@ -59,7 +61,7 @@ func newShard(parent context.Context, index int, lock string, slot *queue.Slot, 
 		idle:     make(chan struct{}),
 		done:     make(chan struct{}),
 	}
-	s.ctx, s.cancel = leasectx.WithCancelCause(parent)
+	s.ctx, s.cancel = leasectx.WithCancelCause(context.WithValue(parent, duty.ShardKey{}, shardDuty{s}))
 	s.calls, s.endCalls = leasectx.WithCancelCause(s.ctx)
 	s.signalDraining = sync.OnceFunc(func() { close(s.draining) })
 
@@ -114,7 +116,7 @@ func (s *Shard) hasHandler() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	return s.handler != nil
+	return s.handler != nil || s.closing != nil
 }
 
 func (s *Shard) signal() {
@@ -176,6 +178,9 @@ func (s *Shard) refuseCalls() {
 
 	if !s.closed {
 		s.closed, s.horizon = true, max(s.horizon, origin.Now())
+		if s.closing != nil {
+			close(s.closing)
+		}
 		s.checkIdle()
 	}
 }

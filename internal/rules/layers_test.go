@@ -9,7 +9,7 @@ import (
 // that contains it, and imports nothing from a layer above its own. ARCHITECTURE.md shows the same.
 var layers = []struct{ name, folders string }{
 	{"programs", "cmd examples tests kithtest"},
-	{"servers", "httpapi metrics"},
+	{"servers", "httpapi metrics forward"},
 	{"kith", "."},
 	{"node", "internal/node"},
 	{"features", "shard cron service gateway client internal/api internal/testutil/replicatest"},

@@ -19,6 +19,7 @@ var suites = []suite{
 	{"shards", "./tests/faults", "TestRandomFaultsWithShards", "faults"},
 	{"requests", "./tests/faults", "TestRandomFaultsWithRequests", "faults"},
 	{"stops", "./tests/faults", "TestRandomStops", "faults"},
+	{"forward", "./tests/faults", "TestRandomForwarding", "faults"},
 	{"late", "./tests/faults", "TestRandomLateNodes", "faults"},
 	{"containment", "./tests/faults", "TestContainment", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},

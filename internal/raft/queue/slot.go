@@ -53,6 +53,7 @@ type Slot struct {
 	position int    // at that time
 	holds    bool   // at that time
 	waits    []*wait
+	held     *heldContext // nil until Held is called
 }
 
 // wait is a call of Await.

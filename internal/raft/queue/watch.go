@@ -235,6 +235,9 @@ func (w *watch) remove(s *Slot) bool {
 func (w *watch) cancelOthers(s *Slot) {
 	w.mu.Lock()
 	same := slices.Clone(w.slots[s.token])
+	for _, other := range same {
+		other.endHeld()
+	}
 	w.mu.Unlock()
 
 	for _, other := range same {

@@ -60,6 +60,7 @@ func (s *Slot) revoke() {
 // setLeaving notes that the owner has given the slot up, or has lost it. watch.mu is held.
 func (s *Slot) setLeaving() {
 	s.leaving = true
+	s.endHeld()
 	if s.obeyed != nil {
 		s.obeyed()
 	}

@@ -1,0 +1,40 @@
+// Package forward lets any replica take any HTTP request, and runs it on the leader of a group or on
+// the owner of a shard. That role is called the duty here.
+//
+//	admin := forward.Leader(node, leaders)
+//	mux.Handle("/admin/", admin) // on every replica
+//
+//	err := leaders.Lead(ctx, 1, func(ctx context.Context) error {
+//		return admin.Serve(ctx, router) // on the leader
+//	})
+//
+// A request runs directly if this node has the duty. Otherwise it takes one hop over the node's
+// streams, which costs two round trips. Bodies, server-sent events and WebSockets pass in bounded
+// memory. docs/forwarding.md is the guide.
+//
+// # Outcomes
+//
+// A request runs at most once, and begins only while its node has the duty. It waits while no node
+// admits it; see [MaxWait]. The package's own replies have the header Kith-Outcome:
+//
+//	503  not-done  no handler has seen the request
+//	504  unknown   the node or its duty was lost while the request ran
+//	500  unknown   the handler has panicked; the node logs the stack
+//	508  not-done  a handler has passed its request to a [Handler] again
+//
+// If the reply has begun by then, it is aborted, so that no client takes a part for the whole.
+//
+// # What a handler sees
+//
+// The method, URL, protocol, host, headers, trailers and client address are those of the original
+// request. Its TLS state, path values, parsed form and the values of its context are absent, also if
+// it runs directly. So routing and authentication belong inside. The context has the values of the one
+// that was passed to [Handler.Serve]. It ends when the client hangs up or the duty is lost.
+//
+// # Design
+//
+// Each forwarded request has a stream of its own. The receiver admits it before any of it is read or
+// sent, so an attempt that fails until then can be repeated. Then the stream carries the fields of the
+// http.Request one way, and the calls of the http.ResponseWriter the other way. Only the server that
+// the client is connected to reads and writes HTTP.
+package forward

@@ -1,0 +1,66 @@
+package forward
+
+import (
+	"bytes"
+	"encoding/hex"
+	"flag"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "rewrite testdata/frames.txt")
+
+func sampleHead() requestHead {
+	r := httptest.NewRequest("PUT", "http://ann:pw@example.com/a%2Fb?c=d", strings.NewReader("body"))
+	r.Header, r.Trailer = http.Header{"Name": {"1", "2"}}, http.Header{"Sum": nil}
+	return requestHead{request: r, replyHeader: http.Header{"Vary": {"Origin"}}, hasBody: true, hijackable: true}
+}
+
+// TestFramesStay: nodes of different releases exchange them.
+func TestFramesStay(t *testing.T) {
+	var e encoder
+	e.begin(frameRequest).request(sampleHead())
+	e.begin(frameBodyError).bodyError(&http.MaxBytesError{Limit: 3})
+	for _, kind := range []frameKind{
+		frameAdmitted, frameData, frameEnd, frameContinue, frameStatus,
+		frameFlush, frameReadDeadline, frameWriteDeadline, frameHijack, frameAbort,
+	} {
+		e.begin(kind)
+	}
+
+	const path = "testdata/frames.txt"
+	got := []byte(hex.Dump(e.data))
+	if *update {
+		os.WriteFile(path, got, 0o644)
+	}
+	if want, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the frames differ from %s (%v):\n%s", path, err, got)
+	}
+}
+
+func FuzzRequest(f *testing.F) {
+	var e encoder
+	e.request(sampleHead())
+	for _, size := range []int{0, 1, 20, len(e.data) - 1, len(e.data)} {
+		f.Add(string(e.data[:size]))
+	}
+
+	f.Fuzz(func(t *testing.T, payload string) {
+		d := decoder{rest: payload}
+		head := d.request()
+		if d.err != nil {
+			return
+		}
+
+		var e encoder
+		e.request(head)
+		d = decoder{rest: string(e.data)}
+		if again := d.request(); d.err != nil || !reflect.DeepEqual(head, again) {
+			t.Errorf("%+v has become %+v (%v)", head.request, again.request, d.err)
+		}
+	})
+}

@@ -1,0 +1,132 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/api/duty"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/shard"
+)
+
+// ErrMoved is the cause with which the context of a WebSocket or an event stream ends when an orderly
+// move begins. Its client should connect again.
+var ErrMoved = errors.New("kith: the leader or owner is changing")
+
+// ErrInvalid means that an argument of [Handler.Serve] is wrong.
+var ErrInvalid = outcome.ErrInvalid
+
+// Handler passes each request to the node that serves it. Mount it on every replica. It is safe for
+// concurrent use, and needs no cleanup.
+type Handler struct {
+	node  *localNode
+	id    duty.ID    // without an index
+	set   *shard.Set // nil for a group, as is keyOf
+	keyOf func(*http.Request) string
+
+	maxWait      time.Duration
+	maxForwarded int
+	short, long  atomic.Int64 // running requests from other nodes
+}
+
+// Option is an option of [Leader] and [Owner].
+type Option func(*Handler)
+
+// MaxWait sets how long a request waits for a node to admit it, before it gets status 503. The default
+// is twice kith.DefaultSessionTTL, which outlasts a takeover. It does not limit the handler.
+func MaxWait(d time.Duration) Option { return func(h *Handler) { h.maxWait = d } }
+
+// MaxForwarded limits the requests from other nodes that the Handler runs at a time: n that ask for
+// an upgrade or an event stream, and n others. Further ones get status 503. The default is 32,768.
+//
+// Each buffers up to 32 KiB on both nodes. Fast transfers share another 64 MiB on each node.
+func MaxForwarded(n int) Option { return func(h *Handler) { h.maxForwarded = n } }
+
+// Leader returns a Handler for the first member of a group of the node.
+func Leader(node *kith.Node, g *group.Group, options ...Option) *Handler {
+	return newHandler(node, duty.ID{Name: g.Name()}, options)
+}
+
+// Owner returns a Handler for the owners of a set of the node. keyOf returns the key that selects the
+// shard. It runs once, on the node that takes the request, and must not read the body.
+func Owner(node *kith.Node, set *shard.Set, keyOf func(*http.Request) string, options ...Option) *Handler {
+	h := newHandler(node, duty.ID{Name: set.Name(), Count: set.Count()}, options)
+	if h.id.Count < 1 {
+		h.id.Count = -1 // not a group; the set reports the mistake
+	}
+	h.set, h.keyOf = set, keyOf
+	return h
+}
+
+func newHandler(node *kith.Node, id duty.ID, options []Option) *Handler {
+	h := &Handler{node: localNodeOf(node), id: id, maxWait: 2 * kith.DefaultSessionTTL, maxForwarded: 1 << 15}
+	for _, option := range options {
+		option(h)
+	}
+	return h
+}
+
+// ServeHTTP implements http.Handler.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	id := h.id
+	if r.Context().Value(servedKey{}) != nil {
+		fail(w, http.StatusLoopDetected, id, errors.New("the request has been forwarded already; pass the inner router to Serve"))
+		return
+	}
+	if h.set != nil {
+		id.Index = h.set.Of(h.keyOf(r))
+	}
+
+	if h.node.serveDirectly(w, r, id) != nil {
+		h.route(w, r, id)
+	}
+}
+
+// Serve runs the requests of this node's duty with handler. Call it in the function of Group.Lead or
+// Set.Run when that is ready for requests, with the function's context or a child of it. For a shard,
+// it ends the load as Shard.Handle does.
+//
+// Serve blocks until ctx ends or the shard has drained, and until all its requests have ended. Then it
+// returns nil. It fails at once with [ErrInvalid] if handler is nil, if ctx belongs to another
+// group or set, or if the duty is served already.
+//
+// When an orderly move begins or ctx ends, new requests wait for the next leader or owner. Running
+// ones get the node's DrainTimeout to finish or, in a shard that drains, half of shard.DrainTimeout.
+// The contexts of hijacked connections and event streams end at once, with [ErrMoved].
+//
+// A quarter of a second after a move or a loss has ended its context, a request can no longer read or
+// write. A hijacked connection is closed then, even if its handler has returned; after a loss, at once.
+func (h *Handler) Serve(ctx context.Context, handler http.Handler) error {
+	if handler == nil {
+		return h.invalid("the handler is nil")
+	}
+	hold, ok := h.node.host.Hold(ctx, h.id)
+	if !ok {
+		return h.invalid("the context is not that of its function in Lead or Run")
+	}
+
+	s := newServer(ctx, h, hold, handler)
+	if !h.node.add(s) {
+		s.close()
+		return h.invalid("Serve is running already")
+	}
+	s.run()
+	h.node.remove(s)
+	s.close()
+
+	select { // Lead would take an earlier return for the end of the program's work
+	case <-ctx.Done():
+	case <-hold.Drained:
+	}
+	return nil
+}
+
+func (h *Handler) invalid(reason string) error {
+	return &outcome.Error{Op: "serve HTTP for", Name: h.id.Name, Err: fmt.Errorf("%w: %s", ErrInvalid, reason), Outcome: outcome.NotDone}
+}

@@ -1,0 +1,112 @@
+package forward
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/duty"
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/net/httpstream"
+	"github.com/kith-go/kith/transport"
+)
+
+// localNode is what the Handlers of one node share.
+type localNode struct {
+	*kith.Node
+	host    *duty.Host
+	buffers bufferPool
+	// httpServer is in the contexts of requests. It shows handlers that their panics are recovered.
+	httpServer http.Server
+
+	mu sync.RWMutex
+	// servers has several for one duty if the node has several members or workers. The slices are
+	// replaced, not modified.
+	servers map[duty.ID][]*server
+}
+
+func localNodeOf(node *kith.Node) *localNode {
+	host := duty.HostOf(node.Context())
+	return duty.Shared(host, func() *localNode {
+		n := &localNode{Node: node, host: host, servers: make(map[duty.ID][]*server)}
+		// This fails if the node has stopped or carries no messages, which each hop then reports.
+		_ = node.HandleStream(httpstream.Subject, n.receive, transport.Concurrency(math.MaxInt32))
+		return n
+	})
+}
+
+// add reports false if the same holder has a server already.
+func (n *localNode) add(s *server) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	others := n.servers[s.hold.ID]
+	if slices.ContainsFunc(others, func(o *server) bool { return o.hold.Token == s.hold.Token }) {
+		return false
+	}
+	n.servers[s.hold.ID] = append(slices.Clip(others), s)
+	return true
+}
+
+func (n *localNode) remove(s *server) {
+	if mutation.Bug(mutation.ForwardWithoutDuty) {
+		return
+	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	id := s.hold.ID
+	n.servers[id] = slices.DeleteFunc(slices.Clone(n.servers[id]), func(o *server) bool { return o == s })
+	if len(n.servers[id]) == 0 {
+		delete(n.servers, id)
+	}
+}
+
+// admit returns a call that the caller must release, or nil if this node does not serve the duty.
+func (n *localNode) admit(id duty.ID, client deadlines) *call {
+	n.mu.RLock()
+	servers := n.servers[id]
+	n.mu.RUnlock()
+
+	for _, s := range servers {
+		if c := s.admit(client); c != nil {
+			return c
+		}
+	}
+	return nil
+}
+
+// serveDirectly runs a request on this node, or returns errNotServed.
+func (n *localNode) serveDirectly(w http.ResponseWriter, r *http.Request, id duty.ID) error {
+	c := n.admit(id, http.NewResponseController(w))
+	if c == nil {
+		return errNotServed
+	}
+	defer c.release()
+	defer context.AfterFunc(r.Context(), c.hangUp)()
+
+	complete := c.run(w, &http.Request{ // the fields that a hop carries
+		Method:           r.Method,
+		URL:              r.URL,
+		Proto:            r.Proto,
+		ProtoMajor:       r.ProtoMajor,
+		ProtoMinor:       r.ProtoMinor,
+		Header:           r.Header,
+		Body:             r.Body,
+		ContentLength:    r.ContentLength,
+		TransferEncoding: r.TransferEncoding,
+		Close:            r.Close,
+		Host:             r.Host,
+		Trailer:          r.Trailer,
+		RemoteAddr:       r.RemoteAddr,
+		RequestURI:       r.RequestURI,
+	})
+	if !complete {
+		abort(r)
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package forward
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+)
+
+// writer is the http.ResponseWriter of a handler. It notes in the call what the reply has become.
+type writer struct {
+	http.ResponseWriter
+	call *call
+	late bool // the reply began after the server had ended its calls
+}
+
+// Unwrap is for http.ResponseController.
+func (w *writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// begin precedes all that sends the final status. It fails once the call is cut off.
+func (w *writer) begin() error {
+	c := w.call
+	if !c.begun.Load() && !c.cut.Load() {
+		w.late = c.server.calls.Err() != nil
+		c.long.Store(namesEventStream(w.Header()["Content-Type"]))
+		c.begun.Store(true)
+	}
+
+	if c.cut.Load() {
+		return context.Cause(c.ctx)
+	}
+	return nil
+}
+
+func (w *writer) WriteHeader(status int) {
+	if !isValidStatus(status) {
+		panic(fmt.Sprint("invalid WriteHeader code ", status)) // as package http does
+	}
+	if isInformational(status) || w.begin() == nil {
+		w.ResponseWriter.WriteHeader(status)
+	}
+}
+
+func (w *writer) Write(p []byte) (int, error) {
+	if err := w.begin(); err != nil {
+		return 0, err
+	}
+	return w.ResponseWriter.Write(p)
+}
+
+// ReadFrom lets package http send files efficiently. Some middleware hides Hijack without it.
+func (w *writer) ReadFrom(r io.Reader) (int64, error) {
+	const sniffed = 512 // a source that fails at once begins no reply
+	first, err := io.Copy(struct{ io.Writer }{w}, io.LimitReader(r, sniffed))
+	if err != nil || first < sniffed {
+		return first, err
+	}
+
+	rest, err := io.Copy(w.ResponseWriter, r)
+	return first + rest, err
+}
+
+func (w *writer) Flush() { _ = w.FlushError() }
+
+func (w *writer) FlushError() error {
+	if err := w.begin(); err != nil {
+		return err
+	}
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// CloseNotify is deprecated in package http, but some frameworks require it.
+func (w *writer) CloseNotify() <-chan bool {
+	closed := make(chan bool, 1)
+	context.AfterFunc(w.call.ctx, func() { closed <- true })
+	return closed
+}
+
+func (w *writer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	raw, buffers, err := http.NewResponseController(w.ResponseWriter).Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+
+	c := w.call
+	conn := &hijackedConn{Conn: raw, call: c, closed: make(chan struct{})}
+	c.users.Add(1)
+	c.conn.Store(conn)
+	c.begun.Store(true)
+	c.long.Store(true)
+	if c.cut.Load() { // cutOff may have missed it
+		conn.Close()
+	}
+	return conn, buffers, nil
+}
+
+// hijackedConn keeps its call running until it is closed.
+type hijackedConn struct {
+	net.Conn
+	call    *call
+	closing atomic.Bool
+	closed  chan struct{}
+}
+
+func (c *hijackedConn) Close() error {
+	err := c.Conn.Close()
+	if !c.closing.Swap(true) {
+		close(c.closed)
+		c.call.release()
+	}
+	return err
+}
+
+func isValidStatus(status int) bool { return status >= 100 && status <= 999 }
+
+func isInformational(status int) bool {
+	return status/100 == 1 && status != http.StatusSwitchingProtocols
+}
+
+// namesEventStream looks at the values of Content-Type or Accept.
+func namesEventStream(values []string) bool {
+	const name = "text/event-stream"
+	return len(values) > 0 && len(values[0]) >= len(name) && strings.EqualFold(values[0][:len(name)], name)
+}

@@ -1,0 +1,112 @@
+package duty
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// stopPoll is the time between two looks at the work that a stop waits for.
+const stopPoll = 2 * time.Millisecond
+
+// Host is a node, as package forward sees it. Its methods are safe for concurrent use.
+type Host struct {
+	// The node sets these before its start returns.
+	Replica replica.Replica
+	Log     *slog.Logger
+
+	stopping  context.Context
+	beginStop context.CancelFunc
+	leaders   atomic.Int64 // holds of groups
+	hops      atomic.Int64
+	noHops    atomic.Bool
+
+	once   sync.Once
+	shared any
+}
+
+type hostKey struct{}
+
+// NewHost returns a host, and a child of ctx in which HostOf finds it.
+func NewHost(ctx context.Context) (*Host, context.Context) {
+	h := new(Host)
+	h.stopping, h.beginStop = context.WithCancel(context.Background())
+	return h, context.WithValue(ctx, hostKey{}, h)
+}
+
+// HostOf returns the host in the context of a node.
+func HostOf(ctx context.Context) *Host { return ctx.Value(hostKey{}).(*Host) }
+
+// Shared returns the one value that package forward keeps for a node. The first call creates it.
+func Shared[T any](h *Host, create func() T) T {
+	h.once.Do(func() { h.shared = create() })
+	return h.shared.(T)
+}
+
+func (id ID) queue() (statepb.QueueName_Kind, string) {
+	if id.Count == 0 {
+		return statepb.QueueName_GROUP, id.Name
+	}
+	return statepb.QueueName_LOCK, state.ShardLock(id.Name, id.Index)
+}
+
+// Holder returns the node that has a duty in this node's copy of the state, "" if there is none.
+func (h *Host) Holder(id ID) (node string, _ error) {
+	err := h.Replica.View(func(m *state.Machine) {
+		switch q, ok := m.Queue(id.queue()); {
+		case !ok:
+		case id.Count == 0:
+			node, _ = m.SessionOwner(q.Slots[0].Session)
+		default:
+			node = queue.Name(q.Slots[0].Member)
+		}
+	})
+	return node, err
+}
+
+// Subscribe returns a channel that has a value when the holder may have changed.
+func (h *Host) Subscribe(id ID) (changed <-chan uint64, cancel func()) {
+	_, name := id.queue()
+	return replica.SubscribeName(h.Replica, name)
+}
+
+// BeginStop begins the move of all groups' duties. Shards move by themselves.
+func (h *Host) BeginStop() { h.beginStop() }
+
+// AwaitLeaders blocks until the holds of groups are released, or ctx ends.
+func (h *Host) AwaitLeaders(ctx context.Context) { awaitZero(ctx, &h.leaders) }
+
+// BeginHop counts a request that needs this node's connections, until end is first called. It
+// reports false once FinishHops has begun.
+func (h *Host) BeginHop() (end func(), ok bool) {
+	if h.hops.Add(1); h.noHops.Load() {
+		h.hops.Add(-1)
+		return nil, false
+	}
+
+	var ended atomic.Bool
+	return func() {
+		if !ended.Swap(true) {
+			h.hops.Add(-1)
+		}
+	}, true
+}
+
+// FinishHops refuses further hops, and blocks until the others or ctx have ended.
+func (h *Host) FinishHops(ctx context.Context) {
+	h.noHops.Store(true)
+	awaitZero(ctx, &h.hops)
+}
+
+func awaitZero(ctx context.Context, n *atomic.Int64) {
+	for n.Load() > 0 && wakeup.Sleep(ctx, stopPoll) {
+	}
+}
