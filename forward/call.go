@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/mutation"
 )
 
@@ -23,8 +22,7 @@ type deadlines interface {
 type call struct {
 	server *server
 	client deadlines
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	ctx    callContext
 	writer writer
 
 	users atomic.Int32 // the handler, and a hijacked connection
@@ -40,18 +38,14 @@ type call struct {
 	cutting  sync.WaitGroup // client is in use
 }
 
-func newCall(s *server, client deadlines) *call {
-	c := &call{server: s, client: client}
-	c.ctx, c.cancel = leasectx.WithCancelCause(s.calls)
+func newCall(ctx context.Context, s *server, client deadlines) *call {
+	c := &call{server: s, client: client, ctx: callContext{calls: s.calls, client: ctx}}
 	c.users.Store(1)
 	return c
 }
 
-func (c *call) hangUp() { c.cancel(nil) }
-
 func (c *call) release() {
 	if c.users.Add(-1) == 0 {
-		c.cancel(nil)
 		c.server.remove(c)
 	}
 }
@@ -66,7 +60,7 @@ func (c *call) run(w http.ResponseWriter, fields *http.Request) (complete bool) 
 
 	c.writer = writer{ResponseWriter: w, call: c}
 	encoding := w.Header()["Content-Encoding"] // of outer middleware
-	panicked := c.callHandler(fields.WithContext(c.ctx))
+	panicked := c.callHandler(fields.WithContext(&c.ctx))
 	over := s.calls.Err() != nil
 
 	switch conn := c.conn.Load(); {
@@ -97,7 +91,7 @@ func (c *call) callHandler(r *http.Request) (panicked any) {
 				"panic", panicked, "stack", string(debug.Stack()))
 		}
 
-		c.cancel(nil)
+		c.ctx.cancel(nil)
 		c.detach()
 		if r.MultipartForm != nil { // package http does this only for its own request
 			_ = r.MultipartForm.RemoveAll()
@@ -133,7 +127,7 @@ func (c *call) interrupt(now time.Time, over bool) bool {
 	}
 	if c.interrupted.IsZero() {
 		c.interrupted = now
-		c.cancel(ErrMoved)
+		c.ctx.cancel(ErrMoved)
 	}
 
 	due := now.Sub(c.interrupted) >= goodbyeTime || over && c.conn.Load() != nil

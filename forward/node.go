@@ -67,13 +67,14 @@ func (n *localNode) remove(s *server) {
 }
 
 // admit returns a call that the caller must release, or nil if this node does not serve the duty.
-func (n *localNode) admit(id duty.ID, client deadlines) *call {
+// ctx ends when the client hangs up.
+func (n *localNode) admit(ctx context.Context, id duty.ID, client deadlines) *call {
 	n.mu.RLock()
 	servers := n.servers[id]
 	n.mu.RUnlock()
 
 	for _, s := range servers {
-		if c := s.admit(client); c != nil {
+		if c := s.admit(ctx, client); c != nil {
 			return c
 		}
 	}
@@ -82,12 +83,11 @@ func (n *localNode) admit(id duty.ID, client deadlines) *call {
 
 // serveDirectly runs a request on this node, or returns errNotServed.
 func (n *localNode) serveDirectly(w http.ResponseWriter, r *http.Request, id duty.ID) error {
-	c := n.admit(id, http.NewResponseController(w))
+	c := n.admit(r.Context(), id, http.NewResponseController(w))
 	if c == nil {
 		return errNotServed
 	}
 	defer c.release()
-	defer context.AfterFunc(r.Context(), c.hangUp)()
 
 	complete := c.run(w, &http.Request{ // the fields that a hop carries
 		Method:           r.Method,

@@ -31,13 +31,12 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	}
 	defer endHop()
 
-	c := n.admit(id, stream)
+	c := n.admit(ctx, id, stream)
 	if c == nil {
 		return errNotServed
 	}
 	release := sync.OnceFunc(c.release)
 	defer release()
-	defer context.AfterFunc(ctx, c.hangUp)()
 
 	front := c.server.front
 	running := &front.short

@@ -89,18 +89,17 @@ func (s *server) isOpen() bool {
 }
 
 // admit returns nil if the server takes no requests.
-func (s *server) admit(client deadlines) *call {
+func (s *server) admit(ctx context.Context, client deadlines) *call {
 	careless := mutation.Bug(mutation.ForwardWithoutDuty)
 	if !s.isOpen() && !careless {
 		return nil
 	}
-	c := newCall(s, client)
+	c := newCall(ctx, s, client)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	if s.draining && !careless {
-		c.cancel(nil)
 		return nil
 	}
 	s.running[c] = struct{}{}

@@ -31,7 +31,7 @@ func (w *writer) begin() error {
 	}
 
 	if c.cut.Load() {
-		return context.Cause(c.ctx)
+		return context.Cause(&c.ctx)
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (w *writer) FlushError() error {
 // CloseNotify is deprecated in package http, but some frameworks require it.
 func (w *writer) CloseNotify() <-chan bool {
 	closed := make(chan bool, 1)
-	context.AfterFunc(w.call.ctx, func() { closed <- true })
+	context.AfterFunc(&w.call.ctx, func() { closed <- true })
 	return closed
 }
 

@@ -28,6 +28,7 @@ func TestRandomForwarding(t *testing.T) {
 	forSeeds(t, max(*faultsSeeds/2, 1), func(t *testing.T, seed uint64) {
 		chance := rand.New(rand.NewPCG(seed, 0))
 		opts := kithtest.Options{Seed: seed, Logger: faultsLogger()}
+		opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true } // TLS would double the cost
 		opts.Conditions.Delay = time.Duration(chance.IntN(4)) * time.Millisecond
 
 		kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
