@@ -60,7 +60,7 @@ func TestDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, text := range []string{"each sees all four alive", "none lost", "leads instead of", "its late write is refused",
-		"alpha 6, bravo 6, charlie 6, delta 6", "continues with visit 2", "6 shards move; none of",
+		"alpha 6, bravo 6, charlie 6, delta 6", "continues with visit 2", "6 shards move; none of", "answers all 4",
 		`charlie replies "hello alpha"`, "each on one replica",
 		"delta and echo become voters", "votes again", "of four nodes, three vote", " 0 failed, none lost",
 		"the peers are foxtrot, golf, hotel, india", "never two at a time", "no shard moves", "done in"} {

@@ -79,6 +79,10 @@ func runReplica(dir, name, member string) error {
 	if err := addFunctions(ctx, node); err != nil {
 		return err
 	}
+	web, err := serveWeb(node)
+	if err != nil {
+		return err
+	}
 
 	busy := make(chan os.Signal, 1)
 	signal.Notify(busy, syscall.SIGUSR1)
@@ -88,7 +92,7 @@ func runReplica(dir, name, member string) error {
 	signal.Notify(terminated, syscall.SIGTERM)
 	fmt.Println("ready", ln.Addr())
 
-	go serveTenants(ctx, node)
+	go serveTenants(ctx, node, web)
 	go func() {
 		err := node.Group(workers).Lead(ctx, 1, func(ctx context.Context) error { return lead(ctx, node) })
 		slog.Info("this replica does not lead again", "error", err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/forward"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
@@ -26,16 +28,16 @@ const (
 )
 
 // serveTenants runs in each replica. The owner of a tenant counts its visits, with fenced writes.
-func serveTenants(ctx context.Context, node *kith.Node) {
+func serveTenants(ctx context.Context, node *kith.Node, web *forward.Handler) {
 	visits := kv.Typed[int](node.KV(), "demo/visits/", nil)
 
-	err := node.Shards(tenants, tenantShards).Run(ctx, func(_ context.Context, s *shard.Shard) error {
+	err := node.Shards(tenants, tenantShards).Run(ctx, func(ctx context.Context, s *shard.Shard) error {
 		s.Handle(transport.TypedHandler(func(ctx context.Context, more int) (int, error) {
 			tenant := transport.MessageOf(ctx).Subject
 			total, _, err := visits.Update(ctx, tenant, func(n int) (int, error) { return n + more, nil }, kv.IfHeld(s))
 			return total, err
 		}))
-		return nil
+		return web.Serve(ctx, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, node.Name()) }))
 	})
 	slog.Info("this replica has no more shards", "error", err)
 }

@@ -32,6 +32,7 @@ var steps = []step{
 	{"spread 24 shards over the replicas", showShards},
 	{"kill delta, which owns a quarter of them", killShardOwner},
 	{"start it again while the shards are called", restartShardOwner},
+	{"send a tenant's HTTP request to each replica", postEverywhere},
 	// Keys: the same everywhere, and safe on the disks of a majority.
 	{"set a key on alpha, get it on charlie", setAndGet},
 	{"kill the Raft leader while keys are written", killRaftLeader},
