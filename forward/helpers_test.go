@@ -36,7 +36,10 @@ type site struct {
 }
 
 func withSite(t *testing.T, shards bool, test func(*testing.T, *site)) {
-	kithtest.Virtual(t, 3, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster) {
+	options := sim.Quietly()
+	options.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true } // saves the handshakes
+
+	kithtest.Virtual(t, 3, options, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
 		ctx, cancel := context.WithCancel(t.Context())
 		s := &site{Cluster: c, t: t, shards: shards, ctx: ctx, network: memnet.New(1)}
