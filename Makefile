@@ -272,9 +272,9 @@ LAST_SEED ?= 100
 .PHONY: faults-twice faults-once faults-race
 faults: tools faults-twice faults-once faults-race ## run CI's seeds of the random tests
 faults-twice:
-	$(REPEAT) -twice memory:1 faults:11-12 shards:11-12 requests:3 stops:5 late:5 containment:9 operator:9-12
+	$(REPEAT) -twice memory:1 faults:11-12 shards:11-12 requests:3 stops:5 forward:5 late:5 containment:9 operator:9-12
 faults-once:
-	$(REPEAT) faults:9-10 faults:13-$(LAST_SEED) shards:9-10 shards:13-18 requests:4-6 stops:6-20 \
+	$(REPEAT) faults:9-10 faults:13-$(LAST_SEED) shards:9-10 shards:13-18 requests:4-6 stops:6-20 forward:6-15 \
 		late:6-15 containment:10-$(LAST_SEED) operator:13-30
 faults-race:
 	@mkdir -p bin
@@ -287,7 +287,7 @@ models: tools ## check the protocols with Spin
 	$(GO) test -count=1 -v -vet=off -timeout 55m ./tests/models -models
 
 # SEEDS seeds of each random test in SUITES. A failed one prints the command that repeats it.
-SUITES ?= faults shards requests stops late containment operator expect
+SUITES ?= faults shards requests stops forward late containment operator expect
 .PHONY: seeds fresh-seeds
 seeds: ## run other seeds; FROM=500 SEEDS=20 SUITES=late
 	@mkdir -p bin
@@ -396,6 +396,11 @@ bench-fleet:
 # ARGS=-quick takes a minute.
 bench-shard: tools
 	cd bench && CGO_ENABLED=0 $(GO) run ./shard $(or $(ARGS),-time 1s -rounds 9)
+
+# Compares forwarded HTTP requests with httputil.ReverseProxy, in about two minutes. ARGS=-quick is a smoke test.
+.PHONY: bench-forward
+bench-forward:
+	cd bench && CGO_ENABLED=0 $(GO) run ./forward $(or $(ARGS),-time 500ms -rounds 15)
 
 # Measures locks beside bulk writes, retries and listers, in three minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-overload

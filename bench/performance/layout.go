@@ -22,6 +22,7 @@ type row struct {
 var rivalNames = map[string]string{
 	"alone":      "kith alone",
 	"baseline":   baselineName,
+	"bare":       "the bare handler",
 	"capacity":   "kith at its capacity",
 	"celery":     "Celery",
 	"dragonboat": "dragonboat",
@@ -34,6 +35,7 @@ var rivalNames = map[string]string{
 	"memberlist": "memberlist",
 	"nats":       "NATS",
 	"plain":      "plain appends",
+	"proxy":      "`httputil.ReverseProxy`",
 	"puts":       "fenced puts",
 	"request":    "`Request`",
 	"ring":       "ring",
@@ -113,6 +115,21 @@ var tables = []table{
 	}},
 	{"idle", "zones", []string{"etcd"}, []row{
 		{label: "idle CPU of three nodes", figure: "idle CPU of three nodes"},
+	}},
+	{"forwarded requests", "forward", []string{"proxy"}, []row{
+		{label: "forwarded requests", figure: "forwarded requests", callers: []int{64}},
+	}},
+	{"local requests", "forward", []string{"bare"}, []row{
+		{label: "local requests", figure: "local requests", callers: []int{64}},
+	}},
+	{"forwarding costs", "forward", nil, []row{
+		{label: "failed or repeated POSTs in a rolling restart", figure: "failed or repeated POSTs in a rolling restart"},
+		{label: "owner killed until its requests succeed again", figure: "owner killed to first request"},
+		{label: "memory of an idle WebSocket on the node that forwards it", figure: "memory of a WebSocket at the entry"},
+		{label: "the same on the owner, with its handler", figure: "memory of a WebSocket at the owner"},
+	}},
+	{"idle sockets", "forward", nil, []row{
+		{label: "idle WebSockets through one node, while POSTs succeed", figure: "idle WebSockets through one node"},
 	}},
 	{"overloaded locks", "overload", []string{"etcd"}, []row{
 		{label: "lock p99 beside bulk writes", figure: overloadedLock},
@@ -379,6 +396,8 @@ var targets = []target{
 	{"puts", "appends", []int{64}, []float64{0.8}},
 	{"puts", "appends on many shards", []int{64}, []float64{0.8}},
 	{"plain", "appends with results and request IDs", []int{64}, []float64{0.7}},
+	{"proxy", "forwarded requests", []int{64}, []float64{0.8}},
+	{"bare", "local requests", []int{64}, []float64{0.9}},
 	{"celery", "calls through Redis", callCallers, []float64{5, 5, 5}},
 }
 
@@ -410,6 +429,7 @@ var ceilings = []ceiling{
 	{handoverGrowth, figure{value: 2}},
 	{watchersMemory, figure{value: 40, unit: "MiB"}},
 	{lateFailures, figure{value: 1}},
+	{"owner killed to first request", figure{value: 200, unit: "ms"}},
 	{memoryFactor, figure{value: 2.5}},
 	// The sizing rule, for 256 MiB of state.
 	{catchUpFactor, figure{value: 3.25}},

@@ -39,14 +39,16 @@ type figure struct {
 	unit  string // "/s" for rates
 }
 
-func (f figure) moreIsBetter() bool { return f.unit == "/s" || f.unit == "goroutines" }
+func (f figure) moreIsBetter() bool {
+	return f.unit == "/s" || f.unit == "goroutines" || f.unit == "sockets"
+}
 
 // figureLine matches "<name>: kith <x>" and "<name>: kith <x> <rival> <y> ratio <r>". Unless an
 // interval follows, the ratio is ignored: the documents compute it from the numbers that they show.
 var figureLine = regexp.MustCompile(`^(.+?)(?: vs \S+)?: kith ` + valuePattern +
 	`(?: (\S+) ` + valuePattern + ` ratio (\S+)(?: \((\S+) to (\S+)\))?)?$`)
 
-const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| KiB| MiB| goroutines|)`
+const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| KiB| MiB| goroutines| sockets|)`
 
 // parseResult parses the output of a suite and ignores its tables and notes. It fails if a figure
 // has two values, as when the output of two runs is combined.

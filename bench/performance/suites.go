@@ -123,6 +123,13 @@ var suites = []suite{
 		limit:     6 * time.Minute,
 	},
 	{
+		name:  "forward",
+		short: "-time 500ms -rounds 15 -kills 3",
+		long:  "-time 1s -rounds 31 -kills 3",
+		smoke: "-quick",
+		limit: 4 * time.Minute,
+	},
+	{
 		name:  "memory",
 		short: "-size 256 -value 1024 -rounds 1",
 		long:  "-size 256 -value 1024 -rounds 3",
