@@ -123,6 +123,8 @@ func build(t *testing.T, source string) string {
 var imports = map[string]string{
 	"runtime": "runtime",
 	"rand":    "crypto/rand",
+	"http":    "net/http",
+	"forward": "github.com/kith-go/kith/forward",
 
 	"bytes": "bytes", "context": "context", "errors": "errors", "fmt": "fmt", "io": "io", "log": "log", "strconv": "strconv", "time": "time",
 	"kith": "github.com/kith-go/kith", "kv": "github.com/kith-go/kith/kv", "lock": "github.com/kith-go/kith/lock",
@@ -214,6 +216,17 @@ func TestReadmeStopsInOrder(t *testing.T) {
 func startReadme(t *testing.T, dir string, env []string) map[string]*log {
 	t.Helper()
 	program := build(t, firstBlock(t, "README.md", "go", "package "))
+	writeReadmePeers(t, dir)
+	logs := make(map[string]*log)
+	for _, name := range []string{"alpha", "bravo", "charlie"} {
+		logs[name] = start(t, dir, env, program, name)
+	}
+	return logs
+}
+
+// writeReadmePeers writes the peers file of the README, with free ports.
+func writeReadmePeers(t *testing.T, dir string) {
+	t.Helper()
 	list := firstBlock(t, "README.md", "json", "")
 	for _, port := range []string{"6001", "6002", "6003"} {
 		list = strings.Replace(list, port, fmt.Sprint(ports.Reserve(t)), 1)
@@ -221,11 +234,6 @@ func startReadme(t *testing.T, dir string, env []string) map[string]*log {
 	if err := os.WriteFile(filepath.Join(dir, "peers.json"), []byte(list), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	logs := make(map[string]*log)
-	for _, name := range []string{"alpha", "bravo", "charlie"} {
-		logs[name] = start(t, dir, env, program, name)
-	}
-	return logs
 }
 
 // awaitLeader waits until a replica other than the former leader says that it leads.
