@@ -33,7 +33,7 @@ func (s *site) wantEnded(clocks ...string) {
 
 // An interrupted call is repeated, however its leader ends and however old its fire time is.
 func TestAtLeastOnce(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kill := func(s *site, leader string) { s.Kill(leader) }
 	for _, tt := range []struct {
 		name, schedule string

@@ -169,7 +169,7 @@ func (s *site) consensusLeader() *kith.Node {
 // TestOncePerCluster: four jobs have 250 fire times each. The leader of the cluster or that of a job is killed 20 times, from a
 // second to a millisecond before a fire time. Each fire time gets exactly one call.
 func TestOncePerCluster(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	before := []time.Duration{time.Millisecond, 20 * time.Millisecond, 300 * time.Millisecond, time.Second}
 	for id, calls := range killLeaders(t, 250, before) {
 		if calls != 1 {
@@ -181,7 +181,7 @@ func TestOncePerCluster(t *testing.T) {
 // TestKilledAtFireTime: if leaders are killed between claiming a fire time and recording the result, there is at most one call,
 // or at least one.
 func TestKilledAtFireTime(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	before := []time.Duration{0, -500 * time.Microsecond, -time.Millisecond, -2 * time.Millisecond}
 	lost, repeated := 0, 0
 	for id, calls := range killLeaders(t, 100, before) {
@@ -240,7 +240,7 @@ func killLeaders(t *testing.T, times int, before []time.Duration, options ...cro
 
 // TestClockSetBack: neither the leader nor its successor repeats a fire time when clocks are set back over it.
 func TestClockSetBack(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	var ahead atomic.Int64
 	clock := cron.Clock(func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) })
 	s := &site{jobs: one("* * * * *", clock, cron.CatchUp(10*time.Minute))}
@@ -293,7 +293,7 @@ func TestStop(t *testing.T) {
 
 // TestOverlap: a fire time is skipped while a call is in progress, unless the job permits more.
 func TestOverlap(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	s := &site{jobs: one("* * * * *"), take: 150 * time.Second}
 	virtual(t, 3, s, func() {
 		until("00:03:10")

@@ -177,7 +177,7 @@ func TestScheduleChanged(t *testing.T) {
 
 // TestLongCrontab: 10,000 calls at the same time.
 func TestLongCrontab(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const lines = 10_000
 	var text strings.Builder
 	for i := range lines {

@@ -36,7 +36,7 @@ func (s *site) isolate(name string) {
 // A call on another node continues, however its leader ends. The next leader starts no call beside
 // it, and records its result.
 func TestCallOutlivesLeader(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kill := func(s *site, leader string) { s.Kill(leader) }
 	for _, tt := range []struct {
 		name    string
@@ -130,7 +130,7 @@ func TestResultWaitsForLeader(t *testing.T) {
 // A call without a leader still ends at its time limit, and with its node. If that is cut off, the
 // call ends before another one begins.
 func TestDetachedCallEnds(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tt := range []struct {
 		name       string
 		option     cron.Option

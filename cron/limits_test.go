@@ -59,7 +59,7 @@ func (s *site) fillWithSlots() {
 // Each fire time gets one call at every limit, whether that is reached before or after the job is
 // added, and while its leader is replaced.
 func TestLimitsReached(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	limit := func(l kith.Limits) func(*site) { return func(s *site) { s.setLimits(l) } }
 	for name, reach := range map[string]func(*site){
 		"state_bytes": func(s *site) {
@@ -155,7 +155,7 @@ func TestLimitProblems(t *testing.T) {
 // Calls of nodes without a session do not overlap, neither with each other nor with those of a
 // leader that appears, and are repeated if they must be.
 func TestStandIn(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tt := range []struct {
 		name  string
 		event func(s *site)
@@ -208,7 +208,7 @@ func (n slowNode) Name() string {
 // A leader that appears at a fire time does not repeat the call of a stand-in, nor the reverse. The
 // stand-in has read the status at the fire time, and writes it 200 ms later.
 func TestStandInMeetsLeader(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, leader := range map[string]struct{ joins, delay time.Duration }{
 		"the leader writes first":           {100 * time.Millisecond, 0},
 		"the leader overwrites the claim":   {100 * time.Millisecond, 300 * time.Millisecond},

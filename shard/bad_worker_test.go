@@ -94,7 +94,7 @@ func (s *service) wantAllReady() {
 }
 
 func TestBadReleaseFailsNoCall(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, c := range map[string]struct {
 		bad   function
 		grace time.Duration // in which calls may fail
@@ -157,7 +157,7 @@ func TestFailingPlannerAndOnlyWorker(t *testing.T) {
 }
 
 func TestShardThatFailsEverywhereCountsAgainstNoWorker(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, count := range []int{2, 12} {
 		withService(t, 3, count, func(t *testing.T, s *service) {
 			var fixed atomic.Bool
@@ -520,7 +520,7 @@ func TestFailedMoveDoesNotHoldUpOthers(t *testing.T) {
 }
 
 func TestReleaseThatHangsHoldsUpOneShard(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	withService(t, 2, 48, func(t *testing.T, s *service) {
 		s.run("alpha", echo)
 		stop := s.run("alpha", echo)

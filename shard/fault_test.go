@@ -303,7 +303,7 @@ func TestShardsStopWithoutMajority(t *testing.T) {
 }
 
 func TestFlappingNodeWaits(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	withService(t, 4, 12, func(t *testing.T, s *service) {
 		s.run("bravo", echo)
 		s.run("charlie", echo)

@@ -71,7 +71,7 @@ func (s *service) awaitQuarantine(witness *kith.Node, want ...int) shard.Status 
 }
 
 func TestShardThatKillsIsQuarantined(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, c := range map[string]struct {
 		workers, count int
 		killers        []int
@@ -175,7 +175,7 @@ func TestReleaseThatCrashesCostsNoShard(t *testing.T) {
 
 // The third death of a shard's owner comes at the start of a long loss of the quorum, or after it.
 func TestOutageDoesNotProlongSuspicion(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, during := range map[string]bool{"during": true, "after": false} {
 		t.Run(name, func(t *testing.T) {
 			withService(t, 3, 1, func(t *testing.T, s *service) {

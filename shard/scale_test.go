@@ -21,7 +21,7 @@ import (
 
 // TestMostShards compares the highest count with a tenth of it.
 func TestMostShards(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 
 	type cost struct{ bytes, writes, milliseconds float64 }
 	measure := func(count int) (c cost) {
@@ -73,7 +73,7 @@ func memory() float64 {
 }
 
 func TestObserversComeAndGo(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 
 	const observers = 50
 	withService(t, 3, 256, func(t *testing.T, s *service) {

@@ -22,7 +22,7 @@ func becomeBusy(t *testing.T, c *kithtest.Cluster, delay time.Duration, names ..
 }
 
 func TestDoctorBlamesOnlyTheBusyProgram(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tt := range []struct {
 		nodes int
 		delay time.Duration
@@ -55,7 +55,7 @@ func TestDoctorBlamesOnlyTheBusyProgram(t *testing.T) {
 }
 
 func TestBusyNodesAreReadyWhileTheyHaveAQuorum(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		names := kithtest.Names(3)
 		becomeBusy(t, c, 3*time.Second, names...)
@@ -96,7 +96,7 @@ func TestSmallDelayHidesNoBlockedPort(t *testing.T) {
 
 // Among busy voters, an orderly hand-over takes seconds.
 func TestDoctorWaitsForElectionOfBusyVoters(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const delay = 2 * time.Second
 	for after := time.Duration(0); after <= 3*delay; after += delay / 2 {
 		sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {

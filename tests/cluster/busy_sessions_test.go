@@ -30,7 +30,7 @@ func forBusyNodes(t *testing.T, test func(t *testing.T, c *kithtest.Cluster, bus
 }
 
 func TestSuddenLoadCostsNothing(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
 		lost, leader := sim.HoldLocks(t, c), sim.AwaitLeader(t, c)
 		term := leader.Status().Consensus.Term
@@ -48,7 +48,7 @@ func TestSuddenLoadCostsNothing(t *testing.T) {
 
 // A late node learns of a new leader a delay after the others, and reads its answer a delay after that.
 func TestSuddenLoadWhileLeaderChanges(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for age := time.Duration(0); age < time.Second; age += 200 * time.Millisecond {
 		sim.WithVoters(t, sim.SizeWithSpare, func(t *testing.T, c *kithtest.Cluster) {
 			busy := append(sim.AddObservers(c, 1), sim.NodeByRole(t, c, "learner"))
@@ -72,7 +72,7 @@ func TestSuddenLoadWhileLeaderChanges(t *testing.T) {
 }
 
 func TestGrowingLoadCostsNothing(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
 		lost := sim.HoldLocks(t, c)
 		sim.ComputeMore(c, busy...)
@@ -91,7 +91,7 @@ func TestGrowingLoadCostsNothing(t *testing.T) {
 }
 
 func TestLargeStepCostsOneSession(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
 		n := sim.NodeByRole(t, c, "follower")
@@ -116,7 +116,7 @@ func TestLargeStepCostsOneSession(t *testing.T) {
 
 // The holder leads, so its successor knows only the TTL in the log.
 func TestStretchedHolderStopsFirst(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for calm := 20 * time.Second; calm <= 2*time.Minute; calm += 25 * time.Second {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 			sim.AwaitReady(t, c)
@@ -157,7 +157,7 @@ func TestKilledHolderWithStretchedSession(t *testing.T) {
 }
 
 func TestConfigLimitsStretch(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, test := range map[string]struct{ ttl, election, longest, want time.Duration }{
 		"default":          {want: kith.DefaultLongestSessionTTL},
 		"TTL":              {ttl: 20 * time.Second},

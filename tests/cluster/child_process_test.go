@@ -13,7 +13,7 @@ import (
 // A node starts again at once, although a child process has copies of its sockets and of its lock
 // file until it has loaded its program.
 func TestRestartWhileProcessesStart(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	c := kithtest.Start(t, 1, kithtest.Options{Logger: slog.New(slog.DiscardHandler)})
 
 	for range 2 {

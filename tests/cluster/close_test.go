@@ -287,7 +287,7 @@ func TestLeaveFinishesRequests(t *testing.T) {
 
 // Writes through a node that leaves fail only as not done.
 func TestLeaveUnderLoad(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Seed: 2, Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 3 {
 			sim.AwaitReady(t, c)
@@ -370,7 +370,7 @@ func TestLeaveWhilePeersMissing(t *testing.T) {
 // Peers see a node that leaves while it is still joining as left. In rare cases gossip between the others arrives
 // late, and they see it as failed.
 func TestLeaveWhileJoining(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	failed := 0
 	for seed := range uint64(60) {
 		opts := kithtest.Options{Seed: seed, Conditions: memnet.Conditions{Delay: 10 * time.Millisecond, Jitter: 40 * time.Millisecond}}

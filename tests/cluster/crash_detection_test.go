@@ -19,7 +19,7 @@ import (
 // Ephemeral keys of a killed node are deleted within milliseconds, since its kernel refuses connections (S12).
 // After a leader's crash there is an election first (S15).
 func TestCrashDetectedWithinMilliseconds(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tc := range []struct {
 		nodes  int
 		holder string
@@ -88,7 +88,7 @@ func TestLeaderAndAnotherNodeKilled(t *testing.T) {
 // With Config.RefusalMeansCrash, forged refusals that fewer than the leader and a majority see do not
 // end a session (S12). With Config.NoCrashDetection none do.
 func TestForgedRefusals(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const ttl = kith.DefaultSessionTTL
 	for name, tc := range map[string]struct {
 		leader    bool

@@ -36,7 +36,7 @@ var networkFaults = []struct {
 // A holder behind a rejecting firewall or a dead proxy stops before the next one starts. Afterwards
 // its crash is detected at once again (S12).
 func TestRefusalIsNoCrash(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, fault := range networkFaults {
 		for _, role := range holderRoles {
 			t.Run(fault.name+"/"+role, func(t *testing.T) {
@@ -80,7 +80,7 @@ func timeTakeover(t *testing.T, c *kithtest.Cluster, holder *kith.Node, stop fun
 
 // A crash is detected at once, whatever came before it, and so is Node.Close (S12).
 func TestSentinelsAreReady(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tc := range []struct {
 		name   string
 		before func(c *kithtest.Cluster, name string)

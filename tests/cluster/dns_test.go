@@ -118,7 +118,7 @@ func TestUnknownNameOfDeadPeer(t *testing.T) {
 }
 
 func TestRestartsWhileDNSIsDown(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, begin := range outages {
 		t.Run(name, func(t *testing.T) {
 			withHostNames(t, func(t *testing.T, c *kithtest.Cluster) {

@@ -136,7 +136,7 @@ var truthCases = []truthCase{
 // node and the cause. The node is not ready unless it can write. Soon after the fault has ended,
 // doctor finds nothing.
 func TestDoctorNamesTheFault(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for i, fault := range truthCases {
 		roles := slices.DeleteFunc([]string{"leader", "follower", "learner", "observer"}, func(role string) bool {
 			return slices.Contains(fault.not, role)

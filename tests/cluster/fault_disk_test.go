@@ -260,7 +260,7 @@ func TestFsyncFails(t *testing.T) {
 
 // A disk that becomes read-only keeps the node out of consensus. When that is repaired, the node returns by itself.
 func TestReadOnlyDisk(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
 		var repaired atomic.Bool

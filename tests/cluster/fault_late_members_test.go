@@ -46,7 +46,7 @@ func forbidFailures(t *testing.T, c *kithtest.Cluster) (stop func()) {
 }
 
 func TestLateMembersStayAlive(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, load := range []struct {
 		nodes, steps int
 		delay        time.Duration

@@ -35,7 +35,7 @@ func awaitLateWrite(t *testing.T, n *kith.Node) {
 }
 
 func TestLateNodesMeet(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const joiner = "a new peer"
 	for _, tt := range []struct {
 		starts string
@@ -130,7 +130,7 @@ func (s *lateShards) checkFor(t *testing.T, d time.Duration) {
 }
 
 func TestLateWorkersStartShardsOnce(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, nodes := range []int{1, 3} {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 			sim.AwaitReady(t, c)
@@ -147,7 +147,7 @@ func TestLateWorkersStartShardsOnce(t *testing.T) {
 
 // A step of this size can cost each node its session.
 func TestLateWorkersResume(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, nodes := range []int{1, 3} {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 			s := runLateShards(t, c)

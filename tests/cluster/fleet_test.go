@@ -26,7 +26,7 @@ var (
 
 // Learners beyond the spare ones are paced like observers, and one of them still takes a free vote.
 func TestManyLearners(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	opts := sim.Quietly()
 	opts.Conditions = sim.LAN
 	kithtest.Virtual(t, 12, opts, func(t *testing.T, c *kithtest.Cluster) {
@@ -57,7 +57,7 @@ type traffic struct{ writes, bytes float64 }
 
 // TestFleetTrafficIsLinear: each node holds a session, and a voter writes 20 times per second.
 func TestFleetTrafficIsLinear(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, role := range []string{"observers", "learners"} {
 		t.Run(role, func(t *testing.T) {
 			sizes := []int{12}
@@ -178,7 +178,7 @@ func TestSuccessorIsNotDeclaredFailed(t *testing.T) {
 
 // TestFleetForgetsDepartures: observers with ever new names and addresses leave, crash or lose power.
 func TestFleetForgetsDepartures(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = profileRate
 

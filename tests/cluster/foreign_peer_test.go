@@ -29,7 +29,7 @@ import (
 
 // Two clusters whose peers lists are merged by mistake stay separate, keep their state and report each other.
 func TestTwoClustersStayApart(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	first, second := []string{"alpha"}, []string{"bravo", "charlie", "delta"}
 	apart := func(name string, cfg *kith.Config) {
 		own := second

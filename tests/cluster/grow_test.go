@@ -179,7 +179,7 @@ func TestSilentVoterReplaced(t *testing.T) {
 // The leader's status says that a change of the voters is under way for as long as other members may already have it, even if the
 // peers list has changed back. An operator must not replace a disk during such a change.
 func TestChangeUnderWayIsShown(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)

@@ -146,7 +146,7 @@ func TestNamedDirectoryIsNotTakenOver(t *testing.T) {
 
 // A node advertises what its name resolves to, also if that changes only after its start.
 func TestStaleDNSIsCorrected(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, stale := range []time.Duration{time.Second, 30 * time.Second, 130 * time.Second} {
 		sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 			m := newNewcomer(t, c, 1)

@@ -100,7 +100,7 @@ func TestJoinThroughNodesThatDoNotVote(t *testing.T) {
 
 // Nodes that join at once, through all voters, are added in a few writes.
 func TestManyJoinAtOnce(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		revision := func() (r uint64) {
 			if err := c.Node("alpha").Sys().View(func(m *state.Machine) { r = m.Cluster().GetPeersRevision() }); err != nil {

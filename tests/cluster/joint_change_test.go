@@ -24,7 +24,7 @@ import (
 // change, and alpha fails again before it hears of the commit. It then believes that it needs the votes
 // of nodes that have left, or that have longer logs and cannot lead.
 func TestLastVoterMissesEndOfChange(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, removed := range [][]string{{"charlie"}, {"bravo", "charlie"}} {
 		for _, restartAll := range []bool{false, true} {
 			t.Run(fmt.Sprint(removed, restartAll), func(t *testing.T) {
@@ -96,7 +96,7 @@ func missEndOfChange(t *testing.T, c *kithtest.Cluster, removed []string, wait t
 // one sends an entry to the learners alone, and loses it with its power. Now only the learners can win an
 // election, and they do not know that they may campaign.
 func TestNewVotersMissStartOfChange(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	names := kithtest.Names(7)
 	for name, restart := range map[string]func(second string) []string{
 		"all restart":                 func(string) []string { return names },

@@ -181,7 +181,7 @@ func TestCompactedRevision(t *testing.T) {
 
 // Keys with a TTL expire by the cluster's clock, which advances only while there is a leader (S17).
 func TestKeysExpire(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
 		alpha := c.Node("alpha")

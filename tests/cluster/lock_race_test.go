@@ -68,7 +68,7 @@ func raceDelays(yield func(time.Duration) bool) {
 
 // A leader's crash at any moment of Acquire or Release delays these, and they succeed.
 func TestLeaderKilledDuringAcquireAndRelease(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 5, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		var last uint64
 		for d := range raceDelays {

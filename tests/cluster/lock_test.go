@@ -22,7 +22,7 @@ import (
 // that node led (S12, S15). Without crash detection a crash takes the TTL. These holders never release,
 // so a node that leaves gives them the whole grace first; TestStopWaitsForHolders has some that do.
 func TestLockHandover(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const ttl, grace = kith.DefaultSessionTTL, 500 * time.Millisecond
 	for _, tc := range []struct {
 		holder, end string
@@ -136,7 +136,7 @@ func handOver(t *testing.T, from, to *kith.Node, fault func()) (took time.Durati
 // A silent node keeps its lock until its TTL has passed. Its context ends before that, and its writes with IfHeld
 // fail afterwards (S11).
 func TestSilentNodeKeepsLockUntilTTL(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const ttl = kith.DefaultSessionTTL
 	for name, fault := range map[string]func(c *kithtest.Cluster, holder string, others []*kith.Node){
 		"paused":  func(c *kithtest.Cluster, holder string, _ []*kith.Node) { c.Pause(holder) },

@@ -141,7 +141,7 @@ func TestAllNodesRestart(t *testing.T) {
 
 // A partition heals by itself, even after gossip has forgotten the other side.
 func TestLongPartitionHeals(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		c.AwaitAlive()
 		c.Partition([]string{"alpha"})
@@ -245,7 +245,7 @@ func TestDuplicateNameAtStart(t *testing.T) {
 
 // Two nodes with one name start on two sides of a partition. When it heals, the later one stops.
 func TestDuplicateNameAcrossPartition(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			kithtest.Virtual(t, 4, kithtest.Options{Seed: seed}, func(t *testing.T, c *kithtest.Cluster) {

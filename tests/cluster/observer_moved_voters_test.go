@@ -42,7 +42,7 @@ func (h *movingHosts) move(c *kithtest.Cluster, name string) {
 
 // The observer dials each voter's name while the empty node there still listens (S20).
 func TestObserverFindsEmptyVotersAtNewAddresses(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tc := range []struct {
 		silent, resolves bool // the former addresses and the names, while the voters are down
 		down             time.Duration

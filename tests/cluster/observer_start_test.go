@@ -53,7 +53,7 @@ func TestObserversOnOneHost(t *testing.T) {
 
 // More observers than an unknown address may have handshakes all get in.
 func TestManyObserversOnOneHost(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	checkObserversOnOneHost(t, 97)
 }
 

@@ -57,7 +57,7 @@ func grownCluster(t *testing.T, first int, configure func(string, *kith.Config),
 
 // Machines that are rebuilt with their original list, which has no other member, return to their cluster.
 func TestFirstNodesRebuilt(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, first := range []int{1, 2} {
 		t.Run(fmt.Sprint(first), func(t *testing.T) {
 			grownCluster(t, first, nil, func(t *testing.T, c *kithtest.Cluster) {
@@ -96,7 +96,7 @@ func TestReplacedNodesReturnEmpty(t *testing.T) {
 
 // A peer that is listed and no member, as all others are after kith recover, is found in time, too.
 func TestListedNodeIsDialled(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
 		sim.Must(t, alpha.Retire(t.Context()))
@@ -203,7 +203,7 @@ func TestAddressCheckDoesNotDelayBootstrap(t *testing.T) {
 // A node with an outdated list uses the one in its state, also without a majority: it may need that to find
 // the others. The state is opened while the lists are first compared, so the start is repeated.
 func TestAgreedListAppliesWithoutMajority(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
 		time.Sleep(time.Second)
 		for _, name := range kithtest.Names(5) {

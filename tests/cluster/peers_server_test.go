@@ -74,7 +74,7 @@ func TestShortLivedPeerOfServer(t *testing.T) {
 
 // charlie moves to another port, and the cache through which bravo asks keeps the former list.
 func TestStaleCacheOfOneNode(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	var served, cached atomic.Pointer[peers.Peers]
 	opts := withKeyedListServer(t, 3, func(apiKey string) *peers.Peers {
 		if apiKey == "bravo" {
@@ -133,7 +133,7 @@ func TestStaleCacheOfOneNode(t *testing.T) {
 
 // Nodes do not make each other ask a server again and again whose answers always differ.
 func TestServerWhoseListAlwaysDiffers(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, tt := range map[string]struct {
 		change func(list *peers.Peers, request int64)
 		limit  int64 // of requests in the third minute; each node makes up to two regular ones and four rechecks

@@ -28,7 +28,7 @@ func awaitSwap(c *kithtest.Cluster, name string) {
 
 // The list drops the old half of the machines, and they lose power as soon as the status allows it.
 func TestReplaceAllMachines(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tt := range []struct {
 		source string
 		zones  string // a letter for each machine, or a dash

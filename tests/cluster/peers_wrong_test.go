@@ -53,7 +53,7 @@ func awaitAllHealthy(c *kithtest.Cluster) {
 }
 
 func TestWrongAnswersCostNothing(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, tt := range map[string]struct {
 		wrong func(request int64) bool
 		names []string
@@ -84,7 +84,7 @@ func TestWrongAnswersCostNothing(t *testing.T) {
 
 // One answer has all nodes, with wrong entries.
 func TestWrongEntriesCostNoLock(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, spoil := range map[string]func(*peers.Peer){
 		"names":     func(p *peers.Peer) { p.Name += ".example.org" },
 		"PIDs":      func(p *peers.Peer) { p.PID = p.PID%3 + 1 },
@@ -113,7 +113,7 @@ func TestWrongEntriesCostNoLock(t *testing.T) {
 }
 
 func TestClusterConvergesToServer(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	withServedCluster(t, func(t *testing.T, c *kithtest.Cluster, serve func(answers)) {
 		alpha := c.Node("alpha")
 

@@ -102,7 +102,7 @@ var capped = map[string]int{
 
 // Names, clients, observers and peers come and go, and no size grows in the second half of the time.
 func TestNothingPilesUp(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	options := kithtest.Options{Logger: slog.New(slog.DiscardHandler), SnapshotBytes: 16 << 10}
 	kithtest.Virtual(t, 1, options, func(t *testing.T, c *kithtest.Cluster) {
 		alpha := c.Node("alpha")

@@ -24,7 +24,7 @@ var gapSeeds = flag.Uint64("gaps.seeds", 2, "TestPublicationGapsAreReported runs
 // Voters and observers publish while hubs fail and return, and disagree about stand-ins. Each
 // subscriber gets every publication once, or a LagError after it. Then all functions can be called.
 func TestPublicationGapsAreReported(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for seed := range *gapSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			opts := sim.Quietly()

@@ -45,7 +45,7 @@ func (r regions) callNearest(from, subject string, calls, region int) (answered 
 
 // TestThreeRegions: coordinates estimate round trips, and Nearest keeps calls in their region.
 func TestThreeRegions(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 9, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		r := regions{Cluster: c, t: t, names: kithtest.Names(9)}
 		var callers []string

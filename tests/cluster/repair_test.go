@@ -193,7 +193,7 @@ func TestRolledBackDisk(t *testing.T) {
 // While a node returns as a new member, its local reads never go back, and its watches, leaderships
 // and handlers continue.
 func TestWorkContinuesAfterReturn(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for name, interrupt := range map[string]func(*testing.T, *kithtest.Cluster){
 		"failed fsync": func(t *testing.T, c *kithtest.Cluster) { failNextSync(t, c, "delta") },
 		"removed and listed again": func(t *testing.T, c *kithtest.Cluster) {

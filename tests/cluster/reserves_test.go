@@ -97,7 +97,7 @@ func TestOldEventsGiveWay(t *testing.T) {
 
 // The keys are at their quota throughout.
 func TestDrainMarksEndWithTheirNodes(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		alpha := c.Node("alpha")
 		sim.MustSet(t, alpha, "data", strings.Repeat("x", 2000))

@@ -141,7 +141,7 @@ func TestWipedVoterReturnsAfterFullDisk(t *testing.T) {
 // All nodes lose power while the cluster shrinks to one voter. Nodes that have lost their votes cannot be candidates, and their logs
 // may be longer: so the last voter must remember the new configuration.
 func TestPowerLossWhileShrinking(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for i := range 20 {
 		kithtest.Virtual(t, 3, kithtest.Options{Seed: uint64(i), Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 			sim.AwaitReady(t, c)
@@ -179,7 +179,7 @@ func TestPowerLossWhileShrinking(t *testing.T) {
 // A node returns under a new Raft ID, and dials only the first voters, which have gone. The leader knows
 // its name as that of the former ID, and must not look for it among all the silent peers.
 func TestReturnAmongSilentPeers(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	withJoiners(t, 1, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
 		startReady(t, c, "bravo", "charlie", "delta")
 		sim.Must(t, c.Node("alpha").Retire(t.Context()))

@@ -119,7 +119,7 @@ func withSites(t *testing.T, fn func(*testing.T, *kithtest.Cluster)) {
 // A new node of staging has the name and the address of a lost node of production. It never joins
 // production. While that expects it, it waits and says why.
 func TestReusedAddress(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, tc := range []struct {
 		name   string
 		size   int

@@ -245,7 +245,7 @@ func TestEphemeralKeysAfterLeave(t *testing.T) {
 // With clock rates that are wrong by 1 % in either direction, a session still ends on its node first, and a
 // session that is renewed does not end.
 func TestClockRateErrors(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const ttl = 5 * time.Minute // 1 % of it is more than the safety margin
 	for name, drift := range map[string]map[string]float64{
 		"holder slow": {"alpha": -0.01, "bravo": 0.01, "charlie": 0.01},

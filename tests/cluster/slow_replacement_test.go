@@ -15,7 +15,7 @@ import (
 // A voter loses its power and returns at once: empty, at a new address, and with a list that names
 // only itself. On the slowest cluster, Raft notices later than the node stops listening (S1).
 func TestSlowClusterFindsVoterThatReturnsAtOnce(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, leader := range []string{"alpha", "bravo"} {
 		for phase := time.Duration(0); phase < time.Second; phase += 270 * time.Millisecond {
 			t.Run(fmt.Sprintf("%s leads/%v", leader, phase), func(t *testing.T) { testSlowReplacement(t, leader, phase) })

@@ -199,7 +199,7 @@ func TestCatchUpWithOneSnapshot(t *testing.T) {
 
 // An interrupted snapshot leaves the receiver's state as it was, and is sent again.
 func TestSnapshotInterrupted(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	type scene struct {
 		c       *kithtest.Cluster
 		sender  *kith.Node

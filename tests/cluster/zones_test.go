@@ -83,7 +83,7 @@ func anyZoneMayFail(f kithtype.Finding) bool {
 // Any one of three zones can fail, also after the maintenance of another. The first five nodes,
 // which form the cluster, are in two zones.
 func TestZoneOutage(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	// Raft campaigns after 0.5 to 1 s of silence. The rest is for the votes and the write.
 	const electionTimeout = time.Second + 100*time.Millisecond
 

@@ -43,7 +43,7 @@ func TestSoleVoterEndsItsSilence(t *testing.T) {
 
 // The leader freezes before, while or after the sessions stretch for it.
 func TestPunctualNodesOutliveLateLeader(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, load := range []struct {
 		voters, goroutines int
 		ramp               time.Duration
@@ -180,7 +180,7 @@ func TestSessionsOutlastTwoFailuresBesideSlowDisk(t *testing.T) {
 
 // The voters probe at different times, so the leader can be the last to find that the fault is over.
 func TestRepairedMTUMovesNoLeader(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for lasts := 10 * time.Second; lasts < 14*time.Second; lasts += 400 * time.Millisecond {
 		sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 			leader := sim.AwaitLeader(t, c)
@@ -221,7 +221,7 @@ func TestIdleNodeOutlastsElectionOfBusyVoters(t *testing.T) {
 
 // A learner hears only the leader, and must outlast the same election.
 func TestIdleLearnerAllowsForBusyVoters(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	sim.WithVoters(t, sim.SizeWithSpare, func(t *testing.T, c *kithtest.Cluster) {
 		leader, learner := sim.AwaitLeader(t, c), sim.NodeByRole(t, c, "learner")
 		sim.SessionContext(t, learner)

@@ -39,7 +39,7 @@ func withRoles(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster)) {
 
 // Each half fault on each role, and on each link of the leader.
 func TestHalfFailures(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	roles := []string{"follower", "learner", "observer"}
 	for _, fault := range halfFaults {
 		pairs := [][2]string{{"leader", "follower"}}
@@ -106,7 +106,7 @@ func TestNodeThatAppliesNothingLosesItsLocks(t *testing.T) {
 
 // A fault that no other leader would avoid causes few elections or none.
 func TestNoStormOfElections(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, test := range []struct {
 		name  string
 		apply func(t *testing.T, c *kithtest.Cluster)

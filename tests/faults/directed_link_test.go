@@ -92,7 +92,7 @@ func TestCutLinkOnSlowDisksCostsNoSession(t *testing.T) {
 // A hand-over waits for the disk of the successor, while further reports call for it. The first two
 // moves must not wait, however long each takes.
 func TestSlowHandOverIsOneMove(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for sync := 300 * time.Millisecond; sync <= 500*time.Millisecond; sync += 25 * time.Millisecond {
 		for _, delay := range []time.Duration{time.Millisecond, sim.FarDelay} {
 			withSlowVoters(t, delay, sync, func(t *testing.T, c *kithtest.Cluster) {

@@ -18,7 +18,7 @@ import (
 // A remote client that renews its session at random nodes keeps it while these fail. No node sees the session end
 // before the client does (S11), and a crash of the node that opened it does not end it (S12).
 func TestRemoteClientDuringRandomFaults(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	const ttl = 3 * time.Second
 	renewed, opened := 0, 0 // in all seeds
 	for seed := range uint64(4) {

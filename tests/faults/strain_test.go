@@ -69,7 +69,7 @@ var strains = []strain{
 
 // Each strain on each role.
 func TestStrains(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	for _, s := range strains {
 		roles := []string{"leader", "follower", "observer"}
 		if s.shared {
