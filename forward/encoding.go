@@ -37,6 +37,7 @@ type requestHead struct {
 
 	hasBody    bool
 	bodyWaits  bool // for a frameContinue
+	bodyPaced  bool // each frameData waits for one
 	hijackable bool
 }
 
@@ -105,7 +106,7 @@ func (e *encoder) request(h requestHead) {
 	r, u := h.request, h.request.URL
 	password, hasPassword := u.User.Password()
 
-	e.flags(h.hasBody, h.bodyWaits, h.hijackable, r.Close, u.ForceQuery, u.OmitHost, u.User != nil, hasPassword)
+	e.flags(h.hasBody, h.bodyWaits, h.hijackable, r.Close, u.ForceQuery, u.OmitHost, u.User != nil, hasPassword, h.bodyPaced)
 	e.texts(r.Method, r.Proto, r.Host, r.RemoteAddr, r.RequestURI)
 	e.texts(u.Scheme, u.Opaque, u.User.Username(), password, u.Host, u.Path, u.RawPath, u.RawQuery)
 	e.number(int64(r.ProtoMajor))
@@ -190,7 +191,7 @@ func (d *decoder) request() requestHead {
 	var user, password string
 	var hasUser, hasPassword bool
 
-	d.flags(&h.hasBody, &h.bodyWaits, &h.hijackable, &r.Close, &u.ForceQuery, &u.OmitHost, &hasUser, &hasPassword)
+	d.flags(&h.hasBody, &h.bodyWaits, &h.hijackable, &r.Close, &u.ForceQuery, &u.OmitHost, &hasUser, &hasPassword, &h.bodyPaced)
 	d.texts(&r.Method, &r.Proto, &r.Host, &r.RemoteAddr, &r.RequestURI)
 	d.texts(&u.Scheme, &u.Opaque, &user, &password, &u.Host, &u.Path, &u.RawPath, &u.RawQuery)
 	r.ProtoMajor, r.ProtoMinor, r.ContentLength = int(d.number()), int(d.number()), d.number()

@@ -27,7 +27,7 @@ func TestFramesStay(t *testing.T) {
 	e.begin(frameBodyError).bodyError(&http.MaxBytesError{Limit: 3})
 	for _, kind := range []frameKind{
 		frameAdmitted, frameData, frameEnd, frameContinue, frameStatus,
-		frameFlush, frameReadDeadline, frameWriteDeadline, frameHijack, frameAbort,
+		frameFlush, frameReadDeadline, frameWriteDeadline, frameHijack, frameAbort, frameAbandon,
 	} {
 		e.begin(kind)
 	}

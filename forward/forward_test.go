@@ -313,7 +313,10 @@ func (c stalledClient) Write([]byte) (int, error) {
 func TestSlowReadersBoundMemory(t *testing.T) {
 	withSite(t, false, func(t *testing.T, s *site) {
 		var up, down endless
-		s.serve("alpha", func(w http.ResponseWriter, _ *http.Request) { io.Copy(w, &down) })
+		s.serve("alpha", func(w http.ResponseWriter, r *http.Request) {
+			r.Body.Read(make([]byte, 1))
+			io.Copy(w, &down)
+		})
 
 		ctx := sim.WithTimeout(t, time.Second)
 		s.front(s.Node("charlie")).ServeHTTP(stalledClient{httptest.NewRecorder(), ctx}, httptest.NewRequestWithContext(ctx, "PUT", "/", &up))

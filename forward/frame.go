@@ -24,6 +24,7 @@ const (
 	frameWriteDeadline                      // the same
 	frameHijack                             // no payload; plain bytes follow, both ways
 	frameAbort                              // no payload
+	frameAbandon                            // no payload: the handler no longer waits for a paced body
 )
 
 const (

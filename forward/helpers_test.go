@@ -28,6 +28,7 @@ type site struct {
 	t       *testing.T
 	shards  bool
 	options []forward.Option
+	outer   func(http.Handler) http.Handler // middleware for listen; may be nil
 
 	ctx     context.Context
 	wg      sync.WaitGroup
@@ -72,6 +73,9 @@ func (s *site) listen(names ...string) {
 	for _, name := range names {
 		ln := sim.NoError(s.network.Host(s.Addr(name)).Listen(s.ctx, s.Addr(name).String()+":80"))
 		server := &http.Server{Handler: s.front(s.Node(name))}
+		if s.outer != nil {
+			server.Handler = s.outer(server.Handler)
+		}
 		s.wg.Go(func() { server.Serve(ln) })
 		context.AfterFunc(s.ctx, func() { server.Close() })
 	}

@@ -81,7 +81,7 @@ func (w *streamWriter) accept() error {
 
 	r := w.head.request
 	if r.Body = http.NoBody; w.head.hasBody {
-		body.trailer, body.waits = r.Trailer, w.head.bodyWaits
+		body.trailer, body.waits, body.paced = r.Trailer, w.head.bodyWaits, w.head.bodyPaced
 		r.Body, w.body = body, body
 	}
 	return d.err
@@ -99,6 +99,7 @@ type streamBody struct {
 	frames  frameReader
 	trailer http.Header
 	waits   bool // for a frameContinue
+	paced   bool // before each frame
 	err     error
 	closed  atomic.Bool
 }
@@ -125,13 +126,16 @@ func (b *streamBody) Close() error {
 // next begins the next frame with data, or returns how the body has ended.
 func (b *streamBody) next() error {
 	if b.waits {
-		b.waits = false
+		b.waits = b.paced
 		if err := sendSignal(b.stream, frameContinue); err != nil {
 			return err
 		}
 	}
 
 	kind, err := b.frames.next()
+	if err != nil && b.paced {
+		_ = sendSignal(b.stream, frameAbandon)
+	}
 	if err != nil || kind == frameData {
 		return err
 	}

@@ -57,8 +57,9 @@ func (x *relay) run() error {
 	case mutation.Bug(mutation.ForwardDeniesRun):
 		fail(x.w, http.StatusServiceUnavailable, x.id, err)
 	default:
-		x.beginReply()
 		err = cmp.Or(context.Cause(x.r.Context()), bareCause(err))
+		x.abandonRead()
+		x.beginReply()
 		fail(x.w, http.StatusGatewayTimeout, x.id, fmt.Errorf("%s has not replied: %w", x.stream.Peer(), err))
 	}
 	return nil
@@ -73,6 +74,9 @@ func (x *relay) sendRequest() error {
 		bodyWaits:   len(r.Header["Expect"]) > 0, // the first read sends status 100
 		hijackable:  canHijack(x.w),
 	}
+	if head.hasBody && !isServersOwn(r.Body) {
+		head.bodyWaits, head.bodyPaced = true, true
+	}
 
 	e := x.node.buffers.get()
 	defer x.node.buffers.put(e)
@@ -82,7 +86,7 @@ func (x *relay) sendRequest() error {
 	}
 
 	if head.hasBody {
-		if x.upload = (&upload{relay: x}); !head.bodyWaits {
+		if x.upload = (&upload{relay: x, paced: head.bodyPaced}); !head.bodyWaits {
 			x.upload.start()
 		}
 	}
@@ -110,6 +114,8 @@ func (x *relay) copyReply() error {
 			if x.upload != nil {
 				x.upload.start()
 			}
+		case frameAbandon:
+			x.abandonRead()
 		case frameReadDeadline:
 			err = x.copyDeadline(control.SetReadDeadline)
 		case frameWriteDeadline:
@@ -130,6 +136,17 @@ func (x *relay) copyReply() error {
 			return err
 		}
 	}
+}
+
+// abandonRead ends a paced read. That may end the request's context, so the handler gets time to reply.
+func (x *relay) abandonRead() {
+	if x.upload == nil {
+		return
+	}
+
+	x.keepOpen()
+	x.upload.abandon()
+	x.keepOpen = context.AfterFunc(x.r.Context(), func() { time.AfterFunc(readDeadlineLag, x.reset) })
 }
 
 func (x *relay) copyStatus() error {
