@@ -63,9 +63,13 @@ func (e *encoder) end() {
 }
 
 // send writes the frames with one call, so that they do not mix with others, and forgets them.
+// After an error, the last frame is incomplete.
 func (e *encoder) send(w io.Writer) error {
 	e.end()
-	_, err := w.Write(e.data)
+	n, err := w.Write(e.data)
+	if n == len(e.data) {
+		err = nil // the stream has ended afterwards, perhaps because the request has run
+	}
 	e.data = e.data[:0]
 	return err
 }

@@ -10,6 +10,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/transport"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/frames.txt")
@@ -39,6 +41,21 @@ func TestFramesStay(t *testing.T) {
 	}
 	if want, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the frames differ from %s (%v):\n%s", path, err, got)
+	}
+}
+
+// stoppedStream is a stream that the other side closes when it has taken so many bytes.
+type stoppedStream int
+
+func (s stoppedStream) Write(p []byte) (int, error) { return min(int(s), len(p)), transport.ErrStopped }
+
+// TestWholeFrameCountsAsSent: a handler can finish before the write of its request has returned. An
+// error would then make the entry send the request again.
+func TestWholeFrameCountsAsSent(t *testing.T) {
+	for taken, want := range map[stoppedStream]error{frameHead - 1: transport.ErrStopped, frameHead: nil} {
+		if err := new(encoder).begin(frameRequest).send(taken); err != want {
+			t.Errorf("after %d bytes: got %v, want %v", taken, err, want)
+		}
 	}
 }
 
