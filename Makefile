@@ -23,7 +23,7 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-brief test-simulations test-race test-demo test-previous test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-race test-demo test-previous test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
 	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -82,15 +82,12 @@ test: ## run the short tests; needs only Go; PACKAGES=./kv selects
 	$(RUN) quick $(PACKAGES)
 
 # All tests of all modules, the short ones with the race detector. EXCEPT=DIR,DIR leaves out packages or
-# modules, PACKAGES= the root module, and MODULES= the others.
+# modules, PACKAGES= the root module, MODULES= the others, and BRIEF=1 what is too costly for CI.
 test-all: tools hosts-tools ## run all tests of all modules
-	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
+	$(RUN) $(if $(BRIEF),-brief) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
 
-# The part of "make test-all" that fits into CI. "make test-simulations test-race" has the rest.
-.PHONY: test-brief test-simulations
-test-brief: tools hosts-tools ## run the tests of CI: test-all without the costly ones
-	$(RUN) -brief -modules "$(MODULES)" -except internal/mutation,tests/install,examples/demo,tests/compat all $(PACKAGES)
-
+# With "make test-race", this has all that BRIEF=1 leaves out.
+.PHONY: test-simulations
 test-simulations: tools ## run all directed tests of clusters in virtual time
 	$(RUN) all ./tests/cluster ./tests/faults ./shard ./cron
 
