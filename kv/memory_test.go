@@ -89,3 +89,32 @@ func TestMemoryReturnsOnAllNodes(t *testing.T) {
 		}
 	})
 }
+
+// The consumer of a queue remembers the keys that it has taken. Each comes from another version of
+// a page. The test must not run in parallel.
+func TestKeysOfShortListingsKeepNoPages(t *testing.T) {
+	const jobs, size = 1000, 500
+	s, _ := newStore(t)
+	live := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+
+	var taken []string
+	for i := range jobs {
+		must(s.Set(t.Context(), fmt.Sprintf("%0*d", size, i), nil))
+		key := must(s.List(t.Context(), "", kv.Limit(1))).Entries[0].Key
+		must(s.Delete(t.Context(), key))
+		taken = append(taken, key)
+	}
+
+	with := live()
+	runtime.KeepAlive(taken)
+	if kept := with - live(); kept > 10*jobs*size {
+		t.Errorf("%d keys of %d bytes keep %d KiB", jobs, size, kept>>10)
+	}
+	runtime.KeepAlive(s)
+}

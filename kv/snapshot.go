@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 	"iter"
+	"strings"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -97,10 +98,18 @@ func (s *Snapshot) All(prefix string, options ...ListOption) iter.Seq2[Entry, er
 	}
 }
 
+// copiedKeys is how many keys at the start of a listing are copied. A shared key keeps all names of
+// its page in memory, which is out of proportion for a short listing. A long one returns most of them.
+const copiedKeys = 16
+
 // entries returns the entries of a listing, without regard to its limit.
 func (s *Snapshot) entries(prefix string, l listing) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
+		n := 0
 		for item := range s.keys.Range(prefix, l.delimiter, l.after) {
+			if n++; n <= copiedKeys {
+				item.Key = strings.Clone(item.Key)
+			}
 			if l.keysOnly {
 				item.Value = nil
 			}

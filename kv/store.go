@@ -21,7 +21,8 @@ type Revision uint64
 
 // Entry is a key as it was when it was read.
 type Entry struct {
-	// Key is the name of the key.
+	// Key is the name of the key. In a long listing or a watch, it may share memory with about 30
+	// other names. Use strings.Clone if you keep only a few of many for a long time.
 	Key   string
 	Value []byte // owned by the caller; nil if it is empty
 	// Revision is that of the last change, Created that of the change that created the key.
