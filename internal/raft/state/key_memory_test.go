@@ -120,3 +120,19 @@ func TestBulkDeleteIsRolledBack(t *testing.T) {
 		t.Errorf("the size is %d, want %d", f.m.Size(), size)
 	}
 }
+
+// The history has the names of deleted keys, without the spare room of their pages.
+func TestSmallPrefixDeletionsKeepNoPages(t *testing.T) {
+	const rounds, size = 1000, 500
+	f := newFeed(t)
+
+	before := int(heap())
+	for i := range rounds {
+		f.ok(txn(opPut(fmt.Sprintf("job/%0*d", size, i), "")))
+		f.ok(txn(opDeletePrefix("job/")))
+	}
+	if kept := int(heap()) - before; kept > 12*rounds*size {
+		t.Errorf("%d deleted keys of %d bytes keep %d KiB", rounds, size, kept>>10)
+	}
+	runtime.KeepAlive(f)
+}

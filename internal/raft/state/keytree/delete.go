@@ -31,7 +31,8 @@ func (t *Tree[V]) DeleteRun(from string, n int, fn func(key string, value *V)) {
 		start, _ := leaf.search(key)
 		values := leaf.values[start:min(start+t.count-target, leaf.count)]
 
-		if len(values) == leaf.count { // the leaf is dropped unchanged
+		// A whole leaf is dropped unchanged. The keys of a small one would keep mostly spare room.
+		if len(values) == leaf.count && leaf.count >= minKeys {
 			for i := range values {
 				fn(leaf.key(i), &values[i])
 			}
