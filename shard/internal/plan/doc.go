@@ -31,7 +31,7 @@
 //
 // The times of 5 and 6 count from the last call of Make, even if that has kept the plan. If nodes run late,
 // the 5 s grow by ten scheduling delays and the 300 ms by four. During that extra time the planner wakes
-// at least every 500 ms, since the delay may end.
+// at most 500 ms after each call of Decide, since the delay may end.
 //
 // # Who gets which shard
 //

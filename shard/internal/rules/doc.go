@@ -35,7 +35,8 @@
 //   - there is a LoadTimeout, and it serves or has no shards.
 //
 // A load that is not canceled is a strike, once, if there is a LoadTimeout or a faster worker serves. In
-// the latter case the shard also counts as running well elsewhere.
+// the latter case the shard also counts as running well elsewhere. That one strike makes the worker
+// failing unless another of its shards runs well. The time so far counts as that of a failed load.
 //
 // # A shard whose owners die
 //
