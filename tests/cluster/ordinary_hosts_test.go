@@ -114,3 +114,19 @@ func TestWaitingNodeLogsRemedy(t *testing.T) {
 		})
 	}
 }
+
+// The only voter of two peers leads at any address, and could edit its own entry.
+func TestLeaderDoesNotMoveToLoopback(t *testing.T) {
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		s.config.Expect = 1
+		leader := s.startOn(0)[0]
+		s.oneCluster(s.start(1))
+		leader.Close()
+
+		leader = s.oneCluster(s.start(0, func(c *kith.Config) { c.Advertise = "127.0.0.1" }))[0]
+		time.Sleep(5 * time.Second)
+		if p, err := leader.Peers().Get("app-0"); err != nil || p.IsLoopback() {
+			t.Errorf("the entry is %v, %v", p, err)
+		}
+	})
+}

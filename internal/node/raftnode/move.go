@@ -30,12 +30,13 @@ var (
 )
 
 // PublishAddress blocks until the agreed list has Config.Advertise in this node's entry, or ctx ends.
-func (n *Node) PublishAddress(ctx context.Context) {
+// own are the addresses of its machine.
+func (n *Node) PublishAddress(ctx context.Context, own []netip.Addr) {
 	fits := func(self *peers.Peer) bool { return !peerlist.Contradicts(self, n.cfg.Advertise) }
 
 	n.retryMove(ctx, func() error {
 		if self, err := n.cfg.Peers().Get(n.cfg.Name); err == nil && !fits(self) {
-			return n.publish(ctx, n.cfg.Advertise)
+			return n.publish(ctx, n.cfg.Advertise, own)
 		}
 		return n.confirmEntry(ctx, fits)
 	})
@@ -62,7 +63,7 @@ func (n *Node) SettleAddress(ctx context.Context, own []netip.Addr, moved func(n
 			moved(right)
 		}
 		if right != listed {
-			if err := n.publish(ctx, right.String()); err != nil {
+			if err := n.publish(ctx, right.String(), own); err != nil {
 				return err
 			}
 		}
@@ -191,9 +192,12 @@ func (n *Node) anyMember(ctx context.Context) (link.Call, error) {
 
 // publish asks once for host in this node's entry. The requests of a swap must meet at one member.
 // So it asks the leader, and then another member: an empty node asks only at its addresses to join.
-func (n *Node) publish(ctx context.Context, host string) error {
-	request := peerlist.JoinRequest{Advertise: host, IfListed: true}
+func (n *Node) publish(ctx context.Context, host string, own []netip.Addr) error {
+	request := peerlist.JoinRequest{Advertise: host, Addresses: own, IfListed: true}
 	alone, leader := len(n.others()) == 0, n.Status().Leader
+	if leader == n.cfg.Name && (&peers.Peer{Domain: host}).IsLoopback() {
+		leader = "" // only another member can tell whether the two share a machine
+	}
 
 	var first error
 	if alone || leader == n.cfg.Name {

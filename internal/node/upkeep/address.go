@@ -16,7 +16,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 	defer wg.Wait()
 
 	if n.Endpoint.MustPublish() {
-		wg.Go(func() { n.Raft.PublishAddress(ctx) })
+		wg.Go(func() { n.Raft.PublishAddress(ctx, n.Endpoint.OwnAddresses()) })
 	}
 
 	doubts := make(chan struct{}, 1)
