@@ -104,8 +104,8 @@ func (n *Node) Name() string { return n.endpoint.Self.Name }
 
 // Self returns a copy of this node's entry in the peers list, as it was when the node started.
 // Changes take effect when it restarts; [Node.Status] reports them. The IP address of a node that
-// has moved by itself is the present one.
-func (n *Node) Self() *peers.Peer { return n.endpoint.EntryAt(n.link.Addr().Addr()) }
+// has moved by itself is the present one, once the list has it.
+func (n *Node) Self() *peers.Peer { return n.endpoint.EntryAt(n.link.Addr().Addr(), n.list.Get()) }
 
 // Sys returns the replicated state for other packages of this module, such as httpapi. It is not
 // part of the stable API.

@@ -35,10 +35,14 @@ func (e *Endpoint) OwnAddresses() []netip.Addr {
 	})
 }
 
-// EntryAt returns a copy of Self for a node that advertises ip.
-func (e *Endpoint) EntryAt(ip netip.Addr) *peers.Peer {
+// EntryAt returns a copy of Self for a node that advertises ip. That is a guess until the list has it.
+func (e *Endpoint) EntryAt(ip netip.Addr, list *peers.Peers) *peers.Peer {
 	self := e.Self.Clone()
-	if e.IsMovable() {
+	if !e.IsMovable() {
+		return self
+	}
+
+	if listed, err := list.Get(self.Name); err == nil && listed.IPAddr == ip.String() {
 		self.IPAddr = ip.String()
 	}
 	return self
