@@ -57,8 +57,9 @@ type Config struct {
 	// all found each other there. Further nodes join. Start waits for this as long as its context
 	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
 	// addresses in Join, unless JoinPort is set. If the list has a stopped node at that address,
-	// Start waits until that entry moves or is removed. A name in Join whose first part is the
-	// node's name serves as Advertise.
+	// Start waits until that entry moves or is removed. While Join leads to two other members, the
+	// node takes the next port instead: after 45 s if it is a seed itself, else at once. A name in
+	// Join whose first part is the node's name serves as Advertise.
 	//
 	// Expect empty nodes whose Join leads to no member form a second cluster. So prefer fixed names
 	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.

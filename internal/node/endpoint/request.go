@@ -88,11 +88,18 @@ func (c *Config) send(ctx context.Context, r request, contacts []string) (answer
 	defer done()
 	greeting.Go(func() { greet(searching, joiner, greeted) })
 
+	port := newPortWait(c, contacts)
 	s := search{
 		contacts: contacts,
 		network:  c.Network,
 		ask: func(ctx context.Context, addr string, connected func()) attempt {
-			return r.ask(ctx, joiner, addr, connected)
+			r := r // attempts overlap
+			r.KeepPort = r.KeepPort && !port.isOver()
+			a := r.ask(ctx, joiner, addr, connected)
+			if a.occupied != "" {
+				port.note(ctx, addr, a)
+			}
+			return a
 		},
 		log:          c.Log,
 		patience:     r.patience,
@@ -185,7 +192,7 @@ func (r request) ask(ctx context.Context, joiner *link.Joiner, addr string, conn
 		local := connlimit.Host(conn.LocalAddr().String())
 		return r.accept(answer{list: reply.Peers, member: id, local: local})
 	case reply.Later:
-		return attempt{verdict: busy, err: errors.New(reply.Error)}
+		return attempt{verdict: busy, err: errors.New(reply.Error), occupied: reply.Occupied, answer: answer{member: id}}
 	case reply.Everywhere:
 		return attempt{verdict: rejected, err: errors.New(reply.Error)}
 	}

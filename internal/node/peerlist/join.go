@@ -67,6 +67,8 @@ type JoinReply struct {
 	Later bool         `json:"later,omitempty"` // the reason will probably pass
 	// Everywhere means that all members would give this reason.
 	Everywhere bool `json:"everywhere,omitempty"`
+	// Occupied is the control address for which the node has to wait only because of KeepPort.
+	Occupied string `json:"occupied,omitempty"`
 	// From is the address from which a DialBack has come. Releases before 0.9.0 leave it out.
 	From netip.Addr `json:"from,omitzero"`
 }

@@ -117,7 +117,7 @@ func (p *pendingJoin) apply(list *peers.Peers) (*peers.Peers, peerlist.JoinReply
 		return next, peerlist.JoinReply{}
 	}
 
-	_, after, moves := p.change(list)
+	before, after, moves := p.change(list)
 	occupant := peerlist.Occupant(list, after)
 	if occupant == nil || !moves || !p.patient {
 		return list, peerlist.RejectEverywhere(err)
@@ -132,9 +132,14 @@ func (p *pendingJoin) apply(list *peers.Peers) (*peers.Peers, peerlist.JoinReply
 	if next, err = peerlist.Replace(list, entries); err == nil {
 		return next, peerlist.JoinReply{}
 	}
-	return list, peerlist.Reject(true, "the peers list has %[1]s at %[2]s, the address of %[3]s: "+
+
+	reply := peerlist.Reject(true, "the peers list has %[1]s at %[2]s, the address of %[3]s: "+
 		"start %[1]s at its new address or, if it is gone, run `kith peers remove %[1]s` on a member",
 		occupant.Name, occupant.ControlEndpoint(), after.Name)
+	if before == nil && p.Port == 0 {
+		reply.Occupied = after.ControlEndpoint()
+	}
+	return list, reply
 }
 
 // blockedMoves has the recent requests of listed nodes for an address that another entry has. The
