@@ -245,7 +245,7 @@ helm:
 	@command -v helm >/dev/null 2>&1 || [ -x bin/helm/bin/helm ] || .ci/helm || \
 		{ echo "Helm is missing, and micromamba could not install it"; exit 1; }
 
-# The modules require the oldest sound versions of their dependencies; see docs/imports.md. This runs
+# The modules require the oldest sound versions of their dependencies; see docs/reference/imports.md. This runs
 # the short tests, and all of the Redis gateway and of gossip, with the newest, in a copy of the source.
 .PHONY: test-newest
 test-newest: tools ## test with the newest dependencies
@@ -337,14 +337,14 @@ tidy:
 rules:
 	$(GO) test -count=1 -vet=off ./internal/rules
 
-# Benchmarks; docs/performance.md explains the results.
+# Benchmarks; docs/design/performance.md explains the results.
 bench: tools ## run the small benchmarks; bench/README.md has bench-kv and the others
 	CGO_ENABLED=0 $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 60m ./peers ./kithtest/memnet . ./membership
 	$(GO) test -v -run 'TestIdleCostDoesNotGrow|TestMemoryIsFlatUnderChurn' ./membership -args -big
 	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big -quiet 1h -settle 1m
 	cd bench && CGO_ENABLED=0 $(GO) run ./start
 
-# Runs all benchmarks, in under an hour, and rewrites the figures of docs/performance.md and
+# Runs all benchmarks, in under an hour, and rewrites the figures of docs/design/performance.md and
 # README.md. ARGS=kv repeats one suite; see bench/performance.
 .PHONY: performance
 performance: tools ## run all benchmarks, and rewrite the published figures

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestHeadGolden checks the encoding that docs/wire.md specifies.
+// TestHeadGolden checks the encoding that docs/reference/wire.md specifies.
 func TestHeadGolden(t *testing.T) {
 	for _, tc := range []struct {
 		want    string

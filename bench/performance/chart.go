@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// chartFile is the chart with which docs/performance.md begins.
-const chartFile = "docs/performance.svg"
+// chartFile is the chart with which docs/design/performance.md begins.
+const chartFile = "docs/design/performance.svg"
 
 // bar is one ratio in the chart.
 type bar struct{ label, suite, figure, rival string }

@@ -1,5 +1,5 @@
 // Command performance runs all benchmarks, one after another, and writes their results into
-// docs/performance.md, bench/README.md and README.md. It needs Linux and an otherwise idle machine.
+// docs/design/performance.md, bench/README.md and README.md. It needs Linux and an otherwise idle machine.
 // Run it in the bench directory, or with "make performance ARGS=…":
 //
 //	go run ./performance            (all suites, half an hour)
@@ -12,7 +12,7 @@
 // The suites are built with CGO_ENABLED=0, like bin/kith. The output of each suite is stored in
 // bench/results, below a header that records the build and the machine. The documents are a function
 // of these files: the text between "<!-- begin NAME -->" and "<!-- end NAME -->" is generated, and so
-// is docs/performance.svg.
+// is docs/design/performance.svg.
 //
 // A suite that fails or exceeds its time limit does not stop the others. Its results are marked as
 // incomplete, and are stored unless the stored ones have more figures. The documents are written

@@ -13,7 +13,7 @@ import (
 )
 
 // documents lists the files with generated sections, relative to the root of the repository.
-var documents = []string{"docs/performance.md", "bench/README.md", "README.md"}
+var documents = []string{"docs/design/performance.md", "bench/README.md", "README.md"}
 
 // resultPath returns the file with the stored output of a suite.
 func resultPath(root, suite string) string {

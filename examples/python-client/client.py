@@ -7,7 +7,7 @@
 Use the node's message port ("port" in the peers file), not its control port.
 If the cluster has a key, set these environment variables for CURVE encryption:
 KITH_SERVER_KEY, KITH_CLIENT_KEY (public) and KITH_CLIENT_SECRET.
-docs/wire.md explains the format.
+docs/reference/wire.md explains the format.
 """
 import os
 import struct

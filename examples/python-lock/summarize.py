@@ -8,7 +8,7 @@ JSON object to KEY whenever they change. It continues with the next agent when o
 agent is host:port or a URL; $KITH_TOKEN_FILE names the file with its token.
 
 The exit code is 0 after SIGINT or SIGTERM, and 12 if the lock is revoked or lost.
-It needs only the standard library. docs/http.md explains the protocol.
+It needs only the standard library. docs/reference/http.md explains the protocol.
 """
 import http.client
 import itertools

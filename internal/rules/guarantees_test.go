@@ -12,10 +12,14 @@ import (
 // promiseTable has each promise on a line, followed by its tests on lines that begin with a tab.
 const promiseTable = "testdata/guarantees.txt"
 
-// TestPromisesHaveTests: docs/guarantees.md and promiseTable have the same promises, each with tests
+// TestPromisesHaveTests: the manual and promiseTable have the same promises, each with tests
 // that exist. A promise is the bold text with which a paragraph begins.
 func TestPromisesHaveTests(t *testing.T) {
-	promises := submatches(t, "../../docs/guarantees.md", `(?m)^\*\*([^*]+?)\.?\*\*`)
+	const bold = `(?m)^\*\*([^*]+?)\.?\*\*`
+	promises := slices.Concat(
+		submatches(t, "../../docs/guarantees.md", bold),
+		submatches(t, "../../docs/design/promises.md", bold),
+	)
 	tests := testsByPromise(t)
 
 	for _, promise := range promises {
@@ -26,7 +30,7 @@ func TestPromisesHaveTests(t *testing.T) {
 	declared := make(map[string][]string) // by directory
 	for promise, names := range tests {
 		if !slices.Contains(promises, promise) {
-			t.Errorf("docs/guarantees.md does not promise %q", promise)
+			t.Errorf("neither docs/guarantees.md nor docs/design/promises.md promises %q", promise)
 		}
 		for _, name := range names {
 			dir, test, _ := strings.Cut(name, " ")

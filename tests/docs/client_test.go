@@ -9,5 +9,5 @@ import (
 // TestClientProgram compiles the program of http.md. It cannot run, as it names other machines.
 func TestClientProgram(t *testing.T) {
 	long.Test(t)
-	build(t, firstBlock(t, "docs/http.md", "go", "package "))
+	build(t, firstBlock(t, "docs/reference/http.md", "go", "package "))
 }

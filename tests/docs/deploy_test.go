@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 )
 
@@ -42,4 +43,10 @@ func TestUnit(t *testing.T) {
 			t.Error(line)
 		}
 	}
+}
+
+// TestDeployProgram compiles the program of deploy.md, also where tests/install cannot run it.
+func TestDeployProgram(t *testing.T) {
+	long.Test(t)
+	build(t, firstBlock(t, "docs/deploy.md", "go", "package "))
 }

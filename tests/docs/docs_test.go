@@ -1,8 +1,9 @@
-// Package docs runs the programs and commands of README.md and docs/*.md. It has tests only.
+// Package docs runs the programs and commands of README.md and the pages below docs. It has tests only.
 //
 // A fenced block marked "go" is a complete program or a fragment; fragments run with the variables ctx and node,
 // a cluster of one, and must print what their comments "prints:" say. A block marked "sh" runs in a shell beside an agent. One marked "console" has commands on several machines, with their
 // output. Blocks without a mark are not run. The tutorial is one script; see TestTutorial.
+// The commands of deploy.md need systemd, so tests/install runs them.
 package docs
 
 import (
@@ -47,11 +48,15 @@ func readFile(t *testing.T, path string) string {
 // pages returns the README and the pages of docs, relative to the root of the repository.
 func pages(t *testing.T) []string {
 	t.Helper()
-	files, err := fs.Glob(os.DirFS(root), "docs/*.md")
-	if err != nil {
-		t.Fatal(err)
+	all := []string{"README.md"}
+	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
+		files, err := fs.Glob(os.DirFS(root), pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, files...)
 	}
-	return append([]string{"README.md"}, files...)
+	return all
 }
 
 // pageBlocks returns the fenced blocks of a page.
@@ -139,6 +144,7 @@ func TestFragments(t *testing.T) {
 	var main, functions strings.Builder
 	for i, b := range blocks(t, "go") {
 		if strings.HasPrefix(b.text, "package ") || strings.HasPrefix(b.name, "openstack.md:") || // a program, or of another module
+			strings.HasPrefix(b.name, "development.md:") || // an excerpt of kith
 			strings.HasPrefix(b.name, "integrations.md:") || // see TestIntegrationsPage
 			strings.HasPrefix(b.name, "testing.md:") { // see TestTestingPage
 			continue

@@ -14,7 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
-// TestPythonFunction runs the program of docs/functions.md that serves a function, and calls it.
+// TestPythonFunction runs the program of docs/reference/functions.md that serves a function, and calls it.
 func TestPythonFunction(t *testing.T) {
 	long.Test(t)
 	if _, err := exec.LookPath("python3"); err != nil {
@@ -23,7 +23,7 @@ func TestPythonFunction(t *testing.T) {
 	dir, port := t.TempDir(), fmt.Sprint(ports.Reserve(t))
 	kith, script := filepath.Join(dir, "kith"), filepath.Join(dir, "add.py")
 	run(t, root, nil, "go", "build", "-o", kith, "./cmd/kith")
-	if err := os.WriteFile(script, []byte(firstBlock(t, "docs/functions.md", "python", "")), 0o600); err != nil {
+	if err := os.WriteFile(script, []byte(firstBlock(t, "docs/reference/functions.md", "python", "")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
@@ -41,7 +41,7 @@ func TestPythonFunction(t *testing.T) {
 	}
 }
 
-// TestPythonSocketClient runs the program of docs/unix-sockets.md, which calls a function.
+// TestPythonSocketClient runs the program of docs/reference/unix-sockets.md, which calls a function.
 func TestPythonSocketClient(t *testing.T) {
 	long.Test(t)
 	if _, err := exec.LookPath("python3"); err != nil {
@@ -62,7 +62,7 @@ func TestPythonSocketClient(t *testing.T) {
 		_, err := os.Stat(dir + "/run/CPUInfo/50-alpha.sock")
 		return err == nil
 	})
-	program := firstBlock(t, "docs/unix-sockets.md", "python", "")
+	program := firstBlock(t, "docs/reference/unix-sockets.md", "python", "")
 	var want strings.Builder
 	for line := range strings.Lines(program) {
 		if _, result, ok := strings.Cut(line, "   # {"); ok { // what the line prints

@@ -13,7 +13,7 @@ var (
 	link           = regexp.MustCompile(`\]\(([^):\s]+)\)`) // without a scheme
 	heading        = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	notInAnchor    = regexp.MustCompile(`[^\pL\pN _-]`)
-	otherDocuments = []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "bench/README.md"}
+	otherDocuments = []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "bench/README.md", "testdata/README.md", "tests/models/README.md"}
 )
 
 // prose returns the text of a document without its fenced blocks.
@@ -50,13 +50,36 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-func TestReadmeListsAllPages(t *testing.T) {
-	_, table, _ := strings.Cut(readFile(t, root+"/README.md"), "\n## Documentation\n")
-	table, _, _ = strings.Cut(table, "\n## ")
+func TestIndexListsAllPages(t *testing.T) {
+	index := readFile(t, root+"/docs/README.md")
 
 	for _, page := range pages(t) {
-		if page != "README.md" && !strings.Contains(table, "]("+page+")") {
-			t.Errorf("the README's table of pages lacks %s", page)
+		if filepath.Base(page) == "README.md" || strings.Contains(readFile(t, filepath.Join(root, page)), "This page has moved") {
+			continue
+		}
+		if !strings.Contains(index, "]("+strings.TrimPrefix(page, "docs/")+")") {
+			t.Errorf("docs/README.md lacks %s", page)
+		}
+	}
+}
+
+// TestReleasedNamesStay checks the pages and headings that messages, alerts, units and charts of
+// earlier releases name. Never remove an entry.
+func TestReleasedNamesStay(t *testing.T) {
+	for page, wanted := range map[string][]string{
+		"findings.md":   nil,
+		"install.md":    {"the-unit-without-the-package"},
+		"kubernetes.md": {"crashes", "enlarge-the-volumes", "zones"},
+		"monitoring.md": nil,
+		"operations.md": {"how-long-a-stop-takes", "the-majority-is-lost"},
+		"redis.md":      nil,
+		"wire.md":       nil,
+	} {
+		found := anchors(t, filepath.Join(root, "docs", page))
+		for _, anchor := range wanted {
+			if !slices.Contains(found, anchor) {
+				t.Errorf("docs/%s has no heading for #%s", page, anchor)
+			}
 		}
 	}
 }

@@ -86,7 +86,7 @@ func TestPerformanceRatios(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile(root + "/docs/performance.md")
+	page, err := os.ReadFile(root + "/docs/design/performance.md")
 	if err != nil {
 		t.Fatal(err)
 	}

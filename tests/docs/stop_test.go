@@ -16,6 +16,7 @@ func TestStopTimeouts(t *testing.T) {
 	for file, row := range map[string]string{
 		"examples/deploy/kith.service":     `an agent, .*`,
 		"examples/deploy/statefulset.yaml": `an agent, .*`,
+		"docs/deploy.md":                   `a program that also runs shards .*`,
 		"examples/fleet/fleet.yaml":        `a program \|.*`,
 	} {
 		needed := regexp.MustCompile(`(?m)^\| ` + row + `\| (\d+) s \|$`).FindStringSubmatch(page)

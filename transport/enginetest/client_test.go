@@ -121,7 +121,7 @@ func (s *socket) send(frames ...any) {
 	s.must(err)
 }
 
-// head returns a head as docs/wire.md describes it.
+// head returns a head as docs/reference/wire.md describes it.
 func head(kind byte, id uint64, value uint32, subject string) []byte {
 	h := binary.BigEndian.AppendUint64([]byte{kind, 0}, id)
 	h = binary.BigEndian.AppendUint32(h, value)
@@ -136,7 +136,7 @@ func (s *socket) expect(kind byte, id uint64, value uint32, subject, body string
 	}
 }
 
-// TestClientProtocol exchanges the messages of clients that docs/wire.md describes.
+// TestClientProtocol exchanges the messages of clients that docs/reference/wire.md describes.
 func TestClientProtocol(t *testing.T) {
 	eachServer(t, func(t *testing.T, m *server) {
 		s := m.dial(t)

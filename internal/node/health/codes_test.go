@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	manual      = "../../../docs/findings.md"
+	manual      = "../../../docs/reference/findings.md"
 	tableHeader = "| code | level | also fails | meaning |\n|---|---|---|---|\n"
 )
 
@@ -61,7 +61,7 @@ func TestCodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if got != want {
-		t.Error("docs/findings.md is out of date: run this test with -rewrite")
+		t.Error("docs/reference/findings.md is out of date: run this test with -rewrite")
 	}
 }
 
