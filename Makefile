@@ -56,7 +56,7 @@ dist: ## build the files of a release
 	packaging/dist dist $(PLATFORMS)
 
 # Makes the modules in PINNED require the commit PIN of the root module. It must be on the main
-# branch already; see "Modules" in CONTRIBUTING.md.
+# branch already; see "Modules" in docs/design/development.md.
 PIN ?= main
 .PHONY: pin
 pin: ## make the nested modules require main, or PIN=commit

@@ -20,9 +20,10 @@ import (
 // Config configures a node. With the zero value everything comes from the peers file; without
 // one the node is standalone: a cluster of one on loopback, in memory. [Start] copies it.
 type Config struct {
-	// Name is this node's name in the peers list. If it is empty, PID identifies the node; if
-	// that is 0 too, the node is the only peer with this host's name, as peers.Localhost compares
-	// it, or with one of its IP addresses. A standalone node is named after the host by default.
+	// Name is this node's name in the peers list. If it is empty, PID identifies the node. If that
+	// is 0 too, the node looks for its entry by these, in order: Advertise, this host's name as the
+	// entry's hostname, one of its IP addresses, the node's name in its last run, and this host's name
+	// as the entry's name. A standalone node is named after the host by default.
 	Name string
 	// PID is this node's precedence ID in the peers list, not a process ID; see Name.
 	PID uint32
@@ -142,8 +143,11 @@ type Config struct {
 	Dir string
 
 	// Key is the cluster key, as [NewKey] and `kith keygen` print it. If it is empty, it is read
-	// from the file $KITH_KEY_FILE, else from the file "key" beside the peers file, if there is
-	// one. Other users must not be able to read these files, except on mounts of an orchestrator:
+	// from the file $KITH_KEY_FILE, else from the file "key" beside the peers file. If the search for
+	// that file ends at /etc/peers.json, /etc/kith/key comes before /etc/key. A node with Join or a
+	// list server also looks in the other directories of that search; see docs/reference/files.md.
+	//
+	// Other users must not be able to read these files, except on mounts of an orchestrator:
 	// for a group of this process, or on a read-only mount. The key is a secret: do not print a
 	// Config that contains one. While the key of a cluster is changed, the text has a second line
 	// with another key, which the node accepts as well; `kith keygen --rotate` writes it.

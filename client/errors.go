@@ -44,7 +44,7 @@ var (
 	// ErrReleased is the cause after Release or Leave.
 	ErrReleased = lock.ErrReleased
 	// ErrRevoked is the cause after the holder was asked to release the lock. Others do not get the
-	// lock before it was released or the session has ended (docs/safety.md, S13).
+	// lock before it was released or the session has ended (docs/design/safety.md, S13).
 	ErrRevoked = lock.ErrRevoked
 	// ErrLost is the cause if the slot no longer exists in the cluster.
 	ErrLost = lock.ErrLost

@@ -84,7 +84,7 @@ type SessionOptions struct {
 }
 
 // Session is a session of this program with the cluster. What it holds stays until the session
-// ends, and Context ends before the cluster gives anything to others (docs/safety.md, S11). A
+// ends, and Context ends before the cluster gives anything to others (docs/design/safety.md, S11). A
 // goroutine renews the session. Methods are safe for concurrent use.
 type Session struct {
 	c          *Client // sends the ID and the number of the session

@@ -84,7 +84,7 @@
 //	POST /retry-shards/{name}    tries the shards in quarantine now
 //	GET  /drained                the nodes that get no shards
 //	PUT  /drained/{name}         moves all shards away from a node; DELETE ends that
-//	GET  /serve-shards/{name}    makes the client a worker of a set; docs/shards.md has the events
+//	GET  /serve-shards/{name}    makes the client a worker of a set; docs/reference/clients.md has the events
 //	GET  /functions              the functions that nodes offer: [Functions]
 //	POST /functions/{name}       calls one on any node that offers it; the bodies of request and reply
 //	                             are raw; parameters: timeout, fail-fast, idempotent, nearest, leader-of (a group)
@@ -151,7 +151,7 @@
 //     machine, the session ends at once with the connection.
 //   - A client can open one itself with POST /sessions/{client}, and use it through any agent. Only further POSTs
 //     renew it. The client must consider the session lost when TTL, less one per cent, less the time that it needs
-//     to stop, have passed since it sent the last successful POST (docs/safety.md, S11).
+//     to stop, have passed since it sent the last successful POST (docs/design/safety.md, S11).
 //     The reply lists the slots that it was asked to release.
 //
 // The header X-Session restricts a request to the session with that number. Once the session has
@@ -163,7 +163,7 @@
 // already holds the lock, it gets the same token again. A client that closes the connection, or whose timeout is over,
 // leaves nothing in the queue. If the reply is lost, the client does not know whether it holds the lock. So it can number
 // its attempts with attempt=N; a later POST with instead=N, or a DELETE with attempt=N, gives up what attempt N has
-// taken. [Session] does all this, and docs/http.md describes the protocol for other languages.
+// taken. [Session] does all this, and docs/reference/http.md describes the protocol for other languages.
 //
 // DELETE /sessions takes effect at once. Programs that share a session give their own attempts, as
 // in attempts=1-17. If the session has other slots, it does not end, and those are revoked: the

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// An encrypted value is stored data, which docs/keys.md describes:
+// An encrypted value is stored data, which docs/reference/encryption.md describes:
 //
 //	marker (3) | version (1) | key ID (8) | salt (16) | nonce (12) | ciphertext | tag (16)
 //

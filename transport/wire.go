@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// A packet's head, in network byte order, is specified in docs/wire.md:
+// A packet's head, in network byte order, is specified in docs/reference/wire.md:
 //
 //	offset  bytes
 //	     0      1  kind

@@ -1,5 +1,5 @@
 // Command memory measures the peak memory of kith's nodes, and checks the sizing rule of
-// docs/keys.md. It needs Linux. Run it in the bench directory:
+// docs/reference/limits.md. It needs Linux. Run it in the bench directory:
 //
 //	go run ./memory           (three minutes)
 //	go run ./memory -quick    (a smoke test without meaningful results)

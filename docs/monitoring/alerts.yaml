@@ -1,5 +1,5 @@
 # Alert rules for Prometheus; see ../monitoring.md. The job is called kith in prometheus.yaml.
-# ../findings.md lists the codes.
+# ../reference/findings.md lists the codes.
 groups:
   - name: kith
     rules:

@@ -1,5 +1,5 @@
 // Package boottime provides the clock that leases are measured with. Unlike Go's monotonic clock it counts while the
-// machine is suspended, so that a lease cannot outlive a suspend (docs/safety.md, S11).
+// machine is suspended, so that a lease cannot outlive a suspend (docs/design/safety.md, S11).
 package boottime
 
 import "time"

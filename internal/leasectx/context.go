@@ -1,7 +1,7 @@
 // Package leasectx provides contexts that look at the clock of their lease whenever they are asked.
 //
 // A timer alone ends a context too late: its goroutine can wait seconds for a CPU in a busy process,
-// and runs beside the holder's goroutines after a pause (docs/safety.md, S11). Here the goroutine
+// and runs beside the holder's goroutines after a pause (docs/design/safety.md, S11). Here the goroutine
 // that calls Err or Done ends the context itself. Owners still need a timer for those that only wait.
 //
 // Each context wraps a standard one, so package context ends its children in the same call, and

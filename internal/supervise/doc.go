@@ -9,7 +9,7 @@
 // # Watchdog and holder
 //
 // Jobs must end before anyone else can hold their lock, even if kith itself is killed or stopped
-// (docs/safety.md, S14). So these commands are two processes:
+// (docs/design/safety.md, S14). So these commands are two processes:
 //
 //   - The [Watchdog] is the process that the user has started. It starts the holder with the same
 //     arguments, forwards signals to it, and ends with its exit code.

@@ -189,7 +189,7 @@ func (r *run) inject(f fault) {
 	r.awaitVoters(r.voters...) // before another one is lost
 }
 
-// progressLimit is how long a fault may keep a sound host from writing; see docs/guarantees.md.
+// progressLimit is how long a fault may keep a sound host from writing; see docs/design/promises.md.
 const progressLimit = 15 * time.Second
 
 // awaitProgress waits, while a fault lasts, until each sound host has written. It returns the longest

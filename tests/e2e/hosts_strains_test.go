@@ -44,7 +44,7 @@ func (c *hosts) burst(rng *rand.Rand) string {
 	return leader + " to " + follower
 }
 
-// farDelay is half of the longest round trip that docs/guarantees.md calls slow, not failed.
+// farDelay is half of the longest round trip that docs/design/promises.md calls slow, not failed.
 const farDelay = 150 * time.Millisecond
 
 // moveFar delays the traffic of a host until endFaults. Not every kernel has netem, so the host

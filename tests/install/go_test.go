@@ -147,7 +147,7 @@ func buildBesideHashiCorp(t *testing.T, env []string, modules ...string) {
 
 func explainPin(t *testing.T) {
 	if t.Failed() {
-		t.Log(`If the module needs a newer commit of the root module, see "make pin" in CONTRIBUTING.md.`)
+		t.Log(`If the module needs a newer commit of the root module, see "make pin" in docs/design/development.md.`)
 	}
 }
 

@@ -9,7 +9,7 @@
 //   oneLeaderPerTerm      no two nodes are elected for one term
 //   committedEntriesStay  every later leader has every committed entry
 //   noFalseFork           no node halts because a leader contradicts its committed log (S3)
-//   leaderIsElectable     from every state, the nodes that docs/guarantees.md asks for can elect
+//   leaderIsElectable     from every state, the nodes that docs/design/promises.md asks for can elect
 //                         a leader; all nodes together always can
 //
 // Faults that a switch brings back:
@@ -382,7 +382,7 @@ inline losePower(n) {
 
 // Properties
 
-// promisesLeader sets ok if docs/guarantees.md promises a leader while only the nodes in up run:
+// promisesLeader sets ok if docs/design/promises.md promises a leader while only the nodes in up run:
 // they are a majority of the voters, and during a change also of the former voters. A change has
 // begun when one log has it, and has ended when a node in up has seen its end.
 inline promisesLeader() {

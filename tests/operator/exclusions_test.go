@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// This file has every situation that the test avoids. Each is a limit in docs/guarantees.md. If a
+// This file has every situation that the test avoids. Each is a limit of a promise in the manual. If a
 // seed fails on something else that an operator can do, fix kith: do not add it here.
 
 // With WritePeers, a plain editor's save can coincide with the node's own write and be lost. So the

@@ -36,7 +36,7 @@ const (
 	// maxMachines is five voters and a learner. A roll-out adds one more for a moment. A cluster with
 	// zones may begin with seven.
 	maxMachines = 6
-	// slowestSync is the limit of "slow, not failed" in docs/guarantees.md.
+	// slowestSync is the limit of "slow, not failed" in docs/design/promises.md.
 	slowestSync = 500 * time.Millisecond
 )
 

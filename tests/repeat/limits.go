@@ -12,7 +12,7 @@ const recordedSeeds = 200
 const falseAlarm = 0.001
 
 // limits says how many of recordedSeeds may have each miss of tests/faults, by suite. Limits may fall,
-// and never rise. Each follows from the count in docs/performance.md, "Counted harm": another batch
+// and never rise. Each follows from the count in docs/design/performance.md, "Counted harm": another batch
 // exceeds it with the probability falseAlarm (beta-binomial distribution with Jeffreys' prior).
 var limits = map[string]map[string]int{
 	"faults": {

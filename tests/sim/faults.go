@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// FarDelay, one way, is the limit of "slow, not failed" in docs/guarantees.md.
+	// FarDelay, one way, is the limit of "slow, not failed" in docs/design/promises.md.
 	FarDelay = 150 * time.Millisecond
 	// SlowestSync is that limit for an fsync.
 	SlowestSync = 500 * time.Millisecond

@@ -1,5 +1,5 @@
 // Package zmtp is the engine that exchanges messages between nodes over TCP, in pure Go. It speaks ZMTP 3.1,
-// ZeroMQ's protocol, so programs that use libzmq can connect to it; docs/wire.md describes how.
+// ZeroMQ's protocol, so programs that use libzmq can connect to it; docs/reference/wire.md describes how.
 //
 // A node listens at its endpoint like a ZeroMQ ROUTER, and connects to each peer like a DEALER. Each
 // connection has a goroutine that reads and one that writes. What is sent while a write is in progress leaves

@@ -5,7 +5,7 @@
 // # Format
 //
 // A node connects to a peer like a DEALER to a ROUTER, for its own requests and their replies. So
-// two nodes have up to two connections. They exchange the packets of docs/wire.md, and in a fleet
+// two nodes have up to two connections. They exchange the packets of docs/reference/wire.md, and in a fleet
 // the further kinds of transport/wire.go, in these messages. Sizes are in bytes, integers are
 // big-endian, and each name or cluster ID follows its length (1).
 //

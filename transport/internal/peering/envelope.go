@@ -147,7 +147,7 @@ func (s *Session) probe() {
 	s.sendUrgent(Message{Envelope: envelope, Frame: newFrame(1, FrameBeat)}, maxUrgent)
 }
 
-// The parts of a head, as docs/wire.md describes it, that answers to a REQ socket need.
+// The parts of a head, as docs/reference/wire.md describes it, that answers to a REQ socket need.
 const (
 	idOffset        = 2
 	kindError       = 3
@@ -169,6 +169,6 @@ func notARequest(id uint64, cause error) transport.Packet {
 	head = binary.BigEndian.AppendUint32(head, statusNoHandler)
 	head = append(binary.BigEndian.AppendUint16(head, uint16(len(code))), code...)
 
-	body := fmt.Appendf(nil, "%v; a REQ socket can only send requests as in docs/wire.md, other messages need a DEALER", cause)
+	body := fmt.Appendf(nil, "%v; a REQ socket can only send requests as in docs/reference/wire.md, other messages need a DEALER", cause)
 	return transport.Packet{Head: head, Body: body}
 }

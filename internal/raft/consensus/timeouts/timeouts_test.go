@@ -8,7 +8,7 @@ import (
 	to "github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// These are promised in docs/guarantees.md.
+// These are promised in docs/design/promises.md.
 const (
 	roundTrip = 300 * time.Millisecond // of a sound cluster, at most
 	progress  = 15 * time.Second
