@@ -155,7 +155,7 @@ func (s site) replaceUnderNewName(operations string) {
 	charlie.run(`systemctl stop shop; rm -r /var/lib/shop; hostname foxtrot
 		ip address flush dev eth0; ip address add 10.0.0.8/8 dev eth0`)
 
-	s.do(alpha, regexp.MustCompile("kith peers replace [^`]+").FindString(operations))
+	s.do(alpha, regexp.MustCompile("kith peers replace [^`]+").FindString(operations)+" --file /etc/peers.json")
 	charlie.upload(filepath.Join("/proc", alpha.pid, "root/etc/peers.json"), "peers.json")
 	charlie.run("install -m 644 peers.json /etc; systemctl start shop")
 
