@@ -156,12 +156,10 @@ func (m *localMember) stepParts() (wake time.Time) {
 	if m.view.Plan() == nil || m.patience.over {
 		return time.Time{}
 	}
-	end := plan.Earliest(
-		m.set.manager.extend(m.patience.changed.Add(ownerPatience), late.Commit),
-		m.set.manager.extend(m.patience.planned.Add(maxOwnerPatience), 2*late.Commit),
-	)
-	if !passed(end) {
-		return end
+	quietEnd, quiet := m.set.manager.extend(m.patience.changed.Add(ownerPatience), late.Commit)
+	lastEnd, overdue := m.set.manager.extend(m.patience.planned.Add(maxOwnerPatience), 2*late.Commit)
+	if !quiet && !overdue {
+		return plan.Earliest(quietEnd, lastEnd)
 	}
 
 	m.patience.over = true

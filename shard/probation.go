@@ -67,14 +67,14 @@ func (m *localMember) checkProbation() (wake time.Time) {
 
 	b.untried = len(g.late) > 0
 	if !b.untried && len(g.loading) > 0 {
-		end := m.set.manager.extend(g.loading[0].since.Add(untriedAfter), loadHops)
-		if b.untried = passed(end); !b.untried {
+		end, over := m.set.manager.extend(g.loading[0].since.Add(untriedAfter), loadHops)
+		if b.untried = over; !over {
 			wake = end
 		}
 	}
 
 	if m.owned == 0 && b.trial != none {
-		if end := m.set.manager.extend(b.asked.Add(m.set.drainTimeout+returnGrace), 2*late.Commit); !passed(end) {
+		if end, over := m.set.manager.extend(b.asked.Add(m.set.drainTimeout+returnGrace), 2*late.Commit); !over {
 			return plan.Earliest(wake, end)
 		}
 		b.nextTrial(m.view.Plan(), m.id) // its owner is stuck

@@ -128,7 +128,7 @@ func (m *localMember) checkProgress() (wake time.Time) {
 
 	for ; len(g.loading) > 0; g.loading = g.loading[1:] {
 		if a := g.loading[0]; a.isCurrent() && a.part.loaded.IsZero() {
-			if end := m.set.manager.extend(a.since.Add(m.set.slowAfter()), loadHops); !passed(end) {
+			if end, over := m.set.manager.extend(a.since.Add(m.set.slowAfter()), loadHops); !over {
 				wake = plan.Earliest(wake, end)
 				break
 			}

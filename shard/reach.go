@@ -76,7 +76,7 @@ func (m *localMember) settleReports() (wake time.Time) {
 	if !ok {
 		return time.Time{}
 	}
-	if end := m.set.manager.extend(since.Add(reportsSettle), late.Handshake+late.Commit); !passed(end) {
+	if end, over := m.set.manager.extend(since.Add(reportsSettle), late.Handshake+late.Commit); !over {
 		return end
 	}
 

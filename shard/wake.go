@@ -12,10 +12,14 @@ import (
 // passed reports whether it is t or later.
 func passed(t time.Time) bool { return !time.Now().Before(t) }
 
-// extend is plan.Extend for a time-out that allows for late nodes on so many hops.
-func (m *Manager) extend(end time.Time, hops int) time.Time {
-	if !passed(end) { // saves asking the meter
-		return end
+// extend is plan.Extend for a time-out that allows for late nodes on so many hops. Unless the
+// time-out is over, the caller must ask again at next.
+func (m *Manager) extend(end time.Time, hops int) (next time.Time, over bool) {
+	now := time.Now()
+	if now.Before(end) { // saves asking the meter
+		return end, false
 	}
-	return plan.Extend(end, m.late.Allow(0, hops), time.Now())
+
+	next = plan.Extend(end, m.late.Allow(0, hops), now)
+	return next, !now.Before(next)
 }
