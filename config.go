@@ -62,7 +62,7 @@ type Config struct {
 	// node takes the next port instead: after 45 s if it is a seed itself, else at once. A name in
 	// Join whose first part is the node's name serves as Advertise.
 	//
-	// Expect empty nodes whose Join leads to no member form a second cluster. So prefer fixed names
+	// If enough new nodes find only each other, they form a second cluster. So prefer fixed names
 	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.
 	// Observers do not count; one that Join leads to needs Expect and JoinPort, so that it answers.
 	// Expect has no effect on a member, or on a node with a peers file or a list server.
