@@ -106,15 +106,16 @@ func apiBreaks(t *testing.T, old, current string, known []*packages.Package) []s
 	var breaks []string
 	for _, change := range apidiff.Changes(before, after).Changes {
 		notCompiled := strings.HasPrefix(change.Message, "Transport_zmq_") && !hasLibzmq()
-		if !change.Compatible && !notCompiled && !nowPublic.MatchString(change.Message) && !unsafeDecoder.MatchString(change.Message) {
+		if !change.Compatible && !notCompiled && !nowPublic.MatchString(change.Message) && !unreachable.MatchString(change.Message) {
 			breaks = append(breaks, change.Message)
 		}
 	}
 	return breaks
 }
 
-// unsafeDecoder matches a generated method of internal types, of which programs get no values.
-var unsafeDecoder = regexp.MustCompile(`internal_\w*statepb_\w+\)\.UnmarshalVTUnsafe: removed`)
+// unreachable matches changes of internal types of which programs get no values. Only the parameter
+// of kv.NewStore leads to them, and no exported name has or returns its type.
+var unreachable = regexp.MustCompile(`internal_\w*statepb_\w+\)\.UnmarshalVTUnsafe: removed|^internal_raft_state_Answer[.:]`)
 
 const sampleAPI = `
 -- internal/raft --
