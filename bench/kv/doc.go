@@ -45,7 +45,7 @@
 //
 // For "change to 99 % of 1000 watchers", 1,000 callers in one process watch a key of the leader, which
 // changes seven times in each round. The result is the median of the times from the start of a put until
-// 990 of them know of it. They share -conns clients; kith's are those of package client. In the line
+// 990 of them know of it. They share -conns clients; for kith, these use package client. In the line
 // "with their own clients", each caller has a client and a connection, in both systems.
 //
 // For "allocations of a put", 256 callers at the leader do a tenth of -million puts. The result counts the

@@ -98,7 +98,7 @@ func (d *Decision) warn(message string, attrs ...any) {
 // Decide chooses the list, the key, the entry and the state directory, in this order. It does no
 // I/O; a node that starts calls it through [Resolve].
 //
-// Errors match [ErrNoPeers] or [ErrNoMatchingPeer], or are those of files.
+// An error matches [ErrNoPeers] or [ErrNoMatchingPeer], or says why a file is unusable.
 func Decide(f Facts) (Decision, error) {
 	d, err := f.chooseList()
 	if err != nil || d.Ask == AskServer {

@@ -79,7 +79,7 @@ type FailedAttempt struct {
 }
 
 // NeedsAttention reports whether the slot of a worker may make the status of its set show a problem.
-// It does not decode the record, since each status of a node looks at all workers.
+// It does not decode the record, because a node's status calls it for every worker.
 func NeedsAttention(s *state.Slot) bool {
 	line, _, _ := bytes.Cut(s.Data, []byte("\n"))
 	return slices.ContainsFunc([]string{`"error":`, `"late":`, `"unreached":`, `"blocked":`, `"apart":`}, func(field string) bool {
