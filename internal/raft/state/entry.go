@@ -80,14 +80,30 @@ func checkCommand(c *statepb.Command) error {
 	if level := c.GetRaiseFeature().GetLevel(); level > Feature {
 		return fmt.Errorf("feature level %d: this release knows %d", level, Feature)
 	}
-	if c.Op == nil {
+
+	switch op := c.Op.(type) {
+	case nil:
 		return errors.New("unknown command")
+	case *statepb.Command_Txn:
+		return cmp.Or(checkFields(c), checkKnownTxn(op.Txn))
+	case *statepb.Command_Enter:
+		return cmp.Or(checkFields(c), checkFields(op.Enter), checkKnownQueue(op.Enter.Queue))
+	case *statepb.Command_Leave:
+		return cmp.Or(checkFields(c), checkFields(op.Leave), checkKnownQueue(op.Leave.Queue))
 	}
-	txn := c.GetTxn()
-	if txn == nil {
-		return checkKnown(c.ProtoReflect())
+	return checkKnown(c.ProtoReflect())
+}
+
+// checkKnownQueue accepts nil.
+func checkKnownQueue(name *statepb.QueueName) error {
+	if kind := name.GetKind(); kind < 0 || kind >= queueKinds {
+		return fmt.Errorf("unknown kind %d", kind)
 	}
-	err := cmp.Or(checkFields(c), checkFields(txn))
+	return checkFields(name)
+}
+
+func checkKnownTxn(txn *statepb.Txn) error {
+	err := checkFields(txn)
 	for _, condition := range txn.Conditions {
 		if statepb.Condition_Test_name[int32(condition.Test)] == "" || condition.Queue < 0 || condition.Queue >= queueKinds {
 			return fmt.Errorf("unknown condition %v on queue kind %v", condition.Test, condition.Queue)
@@ -115,7 +131,7 @@ func checkFields(m protoreflect.ProtoMessage) error {
 }
 
 // checkKnown returns an error if m, or a message in it, has fields or enum values that this
-// release does not know. Transactions are frequent and use the faster checkFields.
+// release does not know. It is slow, so the frequent commands use checkFields.
 func checkKnown(m protoreflect.Message) (err error) {
 	if len(m.GetUnknown()) > 0 {
 		return fmt.Errorf("unknown field in %s", m.Descriptor().Name())
