@@ -50,7 +50,7 @@ func (c *core) applyToMachine(entries []*pb.Entry) (all state.Outcome, err error
 		c.driver.entryApplied(e, out.Answers)
 
 		own := slices.DeleteFunc(out.Answers, func(a state.Answer) bool { return !c.isOwn(a) })
-		all.Answers = join(all.Answers, own)
+		all.Answers = append(all.Answers, own...)
 		all.Changes = join(all.Changes, out.Changes)
 		all.Ended = append(all.Ended, out.Ended...)
 		all.Events = append(all.Events, out.Events...)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"sort"
 	"strings"
 
@@ -47,6 +48,7 @@ type history struct {
 	// unindexed is the number of changes at the end that last does not have yet. It is 0 between
 	// entries. So a revision that is too large to be kept never enters the map.
 	unindexed int
+	taken     int // how many of these takeNew has returned
 }
 
 // add adds a change whose revision is not below that of the last one. Call trim or index before
@@ -61,12 +63,19 @@ func (h *history) add(c Change) {
 	h.unindexed++
 }
 
-// reserve makes room for n changes, and returns the position of the first.
-func (h *history) reserve(n int) (first int) {
+// takeNew returns the changes that were added since the last call of it, trim or index. They are
+// read-only.
+func (h *history) takeNew() []Change {
+	first := len(h.changes) - h.unindexed + h.taken
+	h.taken = h.unindexed
+	return slices.Clip(h.changes[first:])
+}
+
+// reserve makes room for n changes.
+func (h *history) reserve(n int) {
 	if len(h.changes)+n > cap(h.changes) {
 		h.move(n)
 	}
-	return len(h.changes)
 }
 
 // move copies the changes to a new array with room for n more. It at least doubles, so a full
@@ -84,7 +93,7 @@ func (h *history) index() {
 			h.last[c.Name] = c.Revision
 		}
 	}
-	h.unindexed = 0
+	h.unindexed, h.taken = 0, 0
 }
 
 // trim forgets the oldest revisions until the rest is within the limits, and indexes the rest.

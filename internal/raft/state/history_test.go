@@ -184,3 +184,29 @@ func TestLastChange(t *testing.T) {
 		t.Error("an unused name has changed")
 	}
 }
+
+// The outcome shares changes with the history, which must not get those of shards.
+func TestOutcomeHasChangesOfShardsInOrder(t *testing.T) {
+	f := newFeed(t)
+	f.ok(raiseFeature(shardHistoryFeature))
+	session := f.session(1, "")
+	take := func(i int) *statepb.Command {
+		return enter(&statepb.Enter{Queue: lockNamed(ShardLock("s", i)), Session: session, Member: "m", Limit: 1})
+	}
+	names := func(changes []Change) (all string) {
+		for _, c := range changes {
+			all += strings.TrimPrefix(c.Name, ShardPrefix) + " "
+		}
+		return all
+	}
+
+	f.ok(txn(opPut("a", "")))
+	f.m.history.reserve(10)
+	f.commands(txn(opPut("b", "")), take(0), txn(opPut("c", "")), take(1), take(2), txn(opPut("d", "")))
+	if got := names(f.last.Changes); got != "b s/0 c s/1 s/2 d " {
+		t.Errorf("the outcome has %s", got)
+	}
+	if got := names(f.m.history.changes); got != "a b c d " {
+		t.Errorf("the history has %s", got)
+	}
+}

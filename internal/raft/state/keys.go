@@ -119,7 +119,7 @@ func (m *Machine) expireKeys() {
 		}
 		item, _ := m.Get(next.key)
 		m.replaceItem(&item, nil)
-		m.record(item.deleted(statepb.Change_EXPIRE, m.revision))
+		m.history.add(item.deleted(statepb.Change_EXPIRE, m.revision))
 	}
 }
 
@@ -150,7 +150,7 @@ func (m *Machine) fire(f *statepb.Fire) *statepb.Result {
 	for uint64(m.events.Len()) > m.limits.Events {
 		m.forgetOldestEvent()
 	}
-	m.record(Change{Revision: m.revision, Kind: statepb.Change_FIRE, Name: f.Name, Previous: previous})
+	m.history.add(Change{Revision: m.revision, Kind: statepb.Change_FIRE, Name: f.Name, Previous: previous})
 	return m.ok()
 }
 

@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/tidwall/btree"
@@ -64,7 +63,7 @@ type Machine struct {
 
 // Outcome is the result of an entry. It is read-only, except that the caller may filter Answers.
 type Outcome struct {
-	Answers []Answer // one for each command, in order
+	Answers []Answer // one for each command, in order; the next entry reuses the slice
 	Changes []Change // in order
 	Ended   []uint64 // IDs of the sessions that ended, in order
 	Events  []Event  // in order
@@ -127,7 +126,10 @@ func (m *Machine) Apply(index, term uint64, data []byte) (Outcome, error) {
 	case len(data) > 0:
 		m.applyEntry(entry)
 	}
-	return m.out, nil
+
+	out := m.out
+	m.out.Changes = nil // they may be part of an array that the history has dropped
+	return out, nil
 }
 
 // advance begins to apply the entry with this index and term.
@@ -137,7 +139,8 @@ func (m *Machine) advance(index, term uint64) error {
 		return &UnknownCommandError{Index: index, Err: err}
 	}
 	m.index, m.term = index, term
-	m.out, m.registered = Outcome{}, false
+	clear(m.out.Answers)
+	m.out, m.registered = Outcome{Answers: m.out.Answers[:0]}, false
 	return nil
 }
 
@@ -163,6 +166,7 @@ func (m *Machine) applyEntry(e *statepb.Entry) {
 		}
 	}
 	m.trimEvents()
+	m.report()
 	m.history.trim(m.limits)
 }
 
@@ -217,22 +221,14 @@ func (m *Machine) nextRevision() uint64 {
 	return m.revision
 }
 
-// record adds a change of the current revision to the history and the outcome.
-func (m *Machine) record(c Change) {
-	m.out.Changes = append(m.out.Changes, c)
-	m.history.add(c)
-}
-
-// report adds the history's changes from the position first on to the outcome. It is for a
-// revision that can have millions of changes: see history.reserve. If they are the first of the
-// outcome and do not fit, it shares them with the history.
-func (m *Machine) report(first int) {
-	added := m.history.changes[first:]
-	if len(m.out.Changes) == 0 && len(added) > cap(m.out.Changes) {
-		m.out.Changes = slices.Clip(added)
-		return
+// report adds the history's new changes to the outcome. The first ones are shared and not copied,
+// and most entries have no others.
+func (m *Machine) report() {
+	if added := m.history.takeNew(); len(m.out.Changes) == 0 && len(added) > 0 {
+		m.out.Changes = added
+	} else {
+		m.out.Changes = append(m.out.Changes, added...)
 	}
-	m.out.Changes = append(m.out.Changes, added...)
 }
 
 // ok is the result of a command that succeeded.

@@ -145,8 +145,6 @@ func (m *Machine) applyBatch(b *statepb.Batch) {
 		p.acknowledge(b.Low)
 	}
 
-	m.out.Answers = slices.Grow(m.out.Answers, len(b.Commands))
-	m.out.Changes = slices.Grow(m.out.Changes, len(b.Commands)) // most commands make one
 	room := newOpResults(b)
 	for _, c := range b.Commands {
 		m.out.Answers = append(m.out.Answers, Answer{Proposer: b.Proposer, Seq: c.Seq, Result: m.applyOnce(p, c, &room)})

@@ -212,9 +212,10 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 func (m *Machine) recordQueue(q *queue) {
 	c := Change{Revision: m.revision, Kind: statepb.Change_QUEUE, Queue: q.Kind, Name: q.Name, Previous: q.Revision}
 	if isShardQueue(q.Name) && m.cluster.Feature >= shardHistoryFeature {
+		m.report()
 		m.out.Changes = append(m.out.Changes, c) // a rebalance must not displace the changes of keys
 	} else {
-		m.record(c)
+		m.history.add(c)
 	}
 
 	q.withdrawals.since = cmp.Or(q.withdrawals.since, q.Revision, m.revision)

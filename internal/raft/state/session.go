@@ -258,13 +258,12 @@ func (m *Machine) deleteKeysOf(s *session) {
 	keys := slices.AppendSeq(make([]string, 0, len(s.keys)), maps.Keys(s.keys))
 	slices.Sort(keys)
 
-	first := m.history.reserve(len(keys))
+	m.history.reserve(len(keys))
 	for _, key := range keys {
 		item, _ := m.Get(key)
 		m.replaceItem(&item, nil)
 		m.history.add(item.deleted(statepb.Change_DELETE, m.revision))
 	}
-	m.report(first)
 }
 
 func compareQueues(a, b slotKey) int {

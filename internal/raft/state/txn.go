@@ -244,7 +244,8 @@ func (t *txnRun) commit() {
 	if len(t.changes) == 0 {
 		return
 	}
-	revision, first := t.nextRevision(), t.history.reserve(len(t.changes))
+	revision := t.nextRevision()
+	t.history.reserve(len(t.changes))
 	for _, c := range t.changes {
 		switch {
 		case c.now.exists():
@@ -253,5 +254,4 @@ func (t *txnRun) commit() {
 			t.history.add(Change{Revision: revision, Kind: statepb.Change_DELETE, Name: c.key, Previous: c.before.revision})
 		}
 	}
-	t.report(first)
 }
