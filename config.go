@@ -59,8 +59,9 @@ type Config struct {
 	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
 	// addresses in Join, unless JoinPort is set. If the list has a stopped node at that address,
 	// Start waits until that entry moves or is removed. While Join leads to two other members, the
-	// node takes the next port instead: after 45 s if it is a seed itself, else at once. A name in
-	// Join whose first part is the node's name serves as Advertise.
+	// node takes the next port instead: after 45 s if it is a seed itself, else at once. It also does
+	// so in the last 20 s before the deadline of Start's context. A name in Join whose first part is
+	// the node's name serves as Advertise.
 	//
 	// If enough new nodes find only each other, they form a second cluster. So prefer fixed names
 	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.

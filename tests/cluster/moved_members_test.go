@@ -268,6 +268,20 @@ func TestNewMachineAtListedAddress(t *testing.T) {
 	})
 }
 
+// The seeds cannot spare the new machine, but statefulSet.start has a deadline.
+func TestWaitForPortEndsBeforeDeadline(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		s.startOn(0, 1, 2)[2].Close()
+		s.publishHosts(1, 2)
+
+		successor := s.oneCluster(s.start(3, s.at(3, 2)))[0]
+		if port := successor.Self().Control(); port != 7001 || !strings.Contains(s.logged(), "taking the next free port") {
+			t.Errorf("the new machine has port %d; want 7001, and a warning", port)
+		}
+	})
+}
+
 // A removal can be in the logs when all nodes stop, and take effect after their next start.
 func TestRetiredInLastRun(t *testing.T) {
 	long.Test(t)

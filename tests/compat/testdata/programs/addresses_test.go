@@ -24,11 +24,13 @@ type fleet struct {
 	network *memnet.Network
 	disks   map[string]*memdisk.Disk
 	seeds   [3]*kith.Node
+
+	patience time.Duration // of start
 }
 
 func runFleet(t *testing.T, main func(*fleet)) {
 	bubble.Test(t, func(t *testing.T) {
-		f := &fleet{recorder: record(t), network: memnet.New(1), disks: map[string]*memdisk.Disk{}}
+		f := &fleet{recorder: record(t), network: memnet.New(1), disks: map[string]*memdisk.Disk{}, patience: time.Minute}
 		f.network.SetDefault(memnet.Conditions{Delay: time.Millisecond})
 		t.Cleanup(func() {
 			f.network.Close()
@@ -73,9 +75,9 @@ func (f *fleet) config(name string, address int) kith.Config {
 	return cfg
 }
 
-// start starts a node, and waits a minute at most until it is ready.
+// start starts a node, and waits until it is ready.
 func (f *fleet) start(cfg kith.Config) (*kith.Node, error) {
-	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(f.t.Context(), f.patience)
 	defer cancel()
 
 	node, err := kith.Start(ctx, cfg)
@@ -107,6 +109,14 @@ func TestWorkerRebuiltAtItsAddress(t *testing.T) {
 // This records no time: since 0.9.0, the new node first waits for the port of the seeds.
 func TestSeedRebuiltAtItsAddress(t *testing.T) {
 	runFleet(t, func(f *fleet) { f.check(f.replace(f.t.Context(), f.seeds[2], 3)) })
+}
+
+// The start has less time than a seed would wait for its port.
+func TestSeedRebuiltInHurry(t *testing.T) {
+	runFleet(t, func(f *fleet) {
+		f.patience = 10 * time.Second
+		f.call(0, time.Minute, func(ctx context.Context, _ int) error { return f.replace(ctx, f.seeds[2], 3) })
+	})
 }
 
 // A service starts before its machine's VPN, and takes the address for its clients from Node.Self.
