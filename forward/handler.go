@@ -16,7 +16,8 @@ import (
 )
 
 // ErrMoved is the cause with which the context of a WebSocket or an event stream ends when an orderly
-// move begins. Its client should connect again.
+// move begins. Its client should connect again. Other requests get this cause if they outlast the
+// time that the move gives them.
 var ErrMoved = errors.New("kith: the leader or owner is changing")
 
 // ErrInvalid means that an argument of [Handler.Serve] is wrong.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"github.com/kith-go/kith/internal/retry"
@@ -16,17 +17,16 @@ import (
 // OpenStateDir creates and locks the state directory, records its owner, and migrates the state of
 // release 0.2.0. The caller closes lock.
 func (c *Config) OpenStateDir(dir string, self statedir.Node) (lock io.Closer, err error) {
-	const remedy = "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
 	fs := c.Host.FS
 	if err := c.createDir(dir); err != nil {
-		return nil, fmt.Errorf("kith: state directory: %w; %s", err, remedy)
+		return nil, unusableDir(dir, err)
 	}
 	lock, err = fs.Lock(filepath.Join(dir, "lock"))
 	if held, ok := errors.AsType[*disk.LockedError](err); ok {
 		return nil, fmt.Errorf("kith: the state directory %s is in use: %w; stop that process, or give this node a directory of its own (Config.Dir, kith agent --dir)", dir, retry.InUse(held))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("kith: state directory: %w; %s", err, remedy)
+		return nil, unusableDir(dir, err)
 	}
 
 	if err := statedir.Claim(fs, dir, self); err != nil {
@@ -37,6 +37,16 @@ func (c *Config) OpenStateDir(dir string, self statedir.Node) (lock io.Closer, e
 		return nil, errors.Join(fmt.Errorf("kith: %w", err), lock.Close())
 	}
 	return lock, nil
+}
+
+// unusableDir adds the remedy to err. A directory of another user may have this node's state, for
+// example after a restore by root, so the node should not simply get a new one.
+func unusableDir(dir string, err error) error {
+	remedy := "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
+	if _, absent := os.Lstat(dir); absent == nil && errors.Is(err, os.ErrPermission) {
+		remedy = fmt.Sprintf("if %s is this node's, give it and its files to this user; otherwise %s", dir, remedy)
+	}
+	return fmt.Errorf("kith: state directory: %w; %s", err, remedy)
 }
 
 // createDir creates a missing directory. It rejects a directory or a symbolic link that another user

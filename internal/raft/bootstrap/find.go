@@ -169,7 +169,8 @@ func (r round) withoutMember(seen string) State {
 			"if its state is not needed, stop its observers and this node, and remove its state directory", seen)
 	case r.excuse == forbidden:
 		s.Err = errors.New("no member of a cluster answers, and Config.NoBootstrap (--no-bootstrap) forbids forming one: " +
-			"start a member, or name one with Config.Join (--join); for a new cluster, start the first voters once without that option")
+			"start a member, or name one with Config.Join (--join); if all state is lost, use kith restore; " +
+			"for a new cluster, start the first voters once without that option")
 	}
 	return s
 }
