@@ -18,9 +18,10 @@ SEEDS    ?= 1000
 FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
-# Calls go test, and aborts a package in which no test starts or ends for HANG.
+# Calls go test, and aborts a package in which no test starts or ends for HANG. BRIEF=1 leaves out
+# what is too costly for CI.
 HANG     ?= 10m
-RUN       = $(GO) run ./tests/run -hang $(HANG)
+RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
 SHARED := demo test test-all test-simulations test-race test-demo test-previous test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
@@ -82,11 +83,11 @@ test: ## run the short tests; needs only Go; PACKAGES=./kv selects
 	$(RUN) quick $(PACKAGES)
 
 # All tests of all modules, the short ones with the race detector. EXCEPT=DIR,DIR leaves out packages or
-# modules, PACKAGES= the root module, MODULES= the others, and BRIEF=1 what is too costly for CI.
+# modules, PACKAGES= the root module, and MODULES= the others.
 test-all: tools hosts-tools ## run all tests of all modules
-	$(RUN) $(if $(BRIEF),-brief) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
+	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
 
-# With "make test-race", this has all that BRIEF=1 leaves out.
+# With "make test-race mixed", this has all that BRIEF=1 leaves out.
 .PHONY: test-simulations
 test-simulations: tools ## run all directed tests of clusters in virtual time
 	$(RUN) all ./tests/cluster ./tests/faults ./shard ./cron

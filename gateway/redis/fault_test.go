@@ -231,7 +231,7 @@ func TestBrokenConnections(t *testing.T) {
 
 // TestPowerLoss: of the requests that are made after a gateway has lost its network, at most one is lost.
 func TestPowerLoss(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	s := startRedis(t)
 	p, node := startProxy(t, s), startNode(t)
 	g, _ := startGateway(t, node, Options{URL: "redis://" + p.Addr().String() + "/1"})
@@ -301,7 +301,7 @@ func startProcess(t *testing.T, s *server) *process.Process {
 
 // TestKilledGateways kills gateways at random. Each request gets a reply, and each function runs at most once.
 func TestKilledGateways(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	s := startRedis(t)
 	processes := []*process.Process{startProcess(t, s), startProcess(t, s), startProcess(t, s)}
 	var clients sync.WaitGroup

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/process"
 )
 
@@ -22,6 +23,7 @@ const nextRaiseAfter = 2 * time.Second
 // testFeatureLevel upgrades a cluster to a release that supports a higher feature level, under
 // load. The level rises only with the last node, and then earlier releases, such as old, are refused.
 func testFeatureLevel(t *testing.T, old string) {
+	long.Costly(t)
 	next := buildNext(t)
 	c := startMixed(t, next, next, old)
 

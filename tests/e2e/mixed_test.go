@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/check"
@@ -43,6 +44,7 @@ func TestMixedVersions(t *testing.T) {
 	})
 
 	t.Run("upgrade and downgrade with kills", func(t *testing.T) {
+		long.Costly(t)
 		c := startMixed(t, old, old, old)
 		kill := func(name string) { c.Kill(name) }
 		c.roll(current, kill)
@@ -51,6 +53,7 @@ func TestMixedVersions(t *testing.T) {
 	})
 
 	t.Run("upgrade and downgrade with observers", func(t *testing.T) {
+		long.Costly(t)
 		if !hasObservers(*previous) {
 			t.Skip("that release has no observers")
 		}

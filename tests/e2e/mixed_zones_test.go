@@ -10,12 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/peers"
 )
 
 // testMixedZones spreads the votes of a cluster of two releases over zones, under load. Leaders of
 // each release give votes to nodes of the other one, and the cluster outlasts its largest zone.
 func testMixedZones(t *testing.T, old string) {
+	long.Costly(t)
 	if !hasObservers(*previous) {
 		t.Skip("it needs release 0.4.0 or a later one")
 	}

@@ -34,7 +34,7 @@ type runner struct {
 	modules []string      // the directories of those beside the root module
 	except  []string      // the directories of packages and modules that "all" leaves out
 	race    bool          // "all" has the race detector throughout, and leaves out the simulations
-	brief   bool          // "all" leaves out costly tests, and uses the race detector less
+	brief   bool          // costly tests are left out, and "all" uses the race detector less
 	hang    time.Duration // the limit of [watch]
 }
 

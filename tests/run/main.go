@@ -22,7 +22,7 @@ func main() {
 	modules := flag.String("modules", "", "the directories of further modules, separated by spaces")
 	except := flag.String("except", "", `the directories of packages and modules that "all" leaves out, separated by commas`)
 	race := flag.Bool("race", false, `"all" uses the race detector for long tests too, and leaves out the simulations`)
-	brief := flag.Bool("brief", false, `"all" leaves out costly tests, and runs the simulations without the race detector`)
+	brief := flag.Bool("brief", false, `leave out costly tests; "all" uses the race detector only for libraries that import sync`)
 	hang := flag.Duration("hang", 10*time.Minute, "abort a package in which no test starts or ends for this long")
 	flag.Parse()
 

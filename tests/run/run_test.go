@@ -122,6 +122,19 @@ func TestOnlyBriefRunSkipsCostlyTests(t *testing.T) {
 	}
 }
 
+func TestBriefRunRacesConcurrentLibraries(t *testing.T) {
+	long.Test(t)
+	var packages []string
+	for _, dir := range []string{"transport", "shard", "cmd/kith", "internal/phrase"} {
+		packages = append(packages, rootModule+"/"+dir)
+	}
+
+	chosen, others, err := concurrent(packages)
+	if err != nil || !slices.Equal(chosen, packages[:1]) || !slices.Equal(others, packages[1:]) {
+		t.Errorf("with the race detector %v, without %v, error %v", chosen, others, err)
+	}
+}
+
 func TestMissingProgramFailsInCI(t *testing.T) {
 	long.Test(t)
 	t.Setenv("CI", "true")

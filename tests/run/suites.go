@@ -116,7 +116,12 @@ func (r runner) all(patterns []string) error {
 		}
 	}
 
-	err = r.shortThenLong(r.shortJobs(race, split), plain)
+	short, err := r.shortJobs(race, split)
+	if err != nil {
+		return err
+	}
+
+	err = r.shortThenLong(short, plain)
 	for _, j := range jobs {
 		_, failure := r.run(j)
 		err = errors.Join(err, failure)
@@ -149,11 +154,14 @@ func (r runner) shortThenLong(short []job, rest job) (err error) {
 }
 
 // shortJobs returns the jobs with which "all" runs the short tests of the packages.
-func (r runner) shortJobs(race job, packages []string) (jobs []job) {
+func (r runner) shortJobs(race job, packages []string) (jobs []job, err error) {
 	if r.brief {
-		var simulated []string
-		if simulated, packages = partition(packages, simulations); len(simulated) > 0 {
-			jobs = append(jobs, r.quickJob().with(simulated...)) // cached after "make test"
+		var others []string
+		if packages, others, err = concurrent(packages); err != nil {
+			return nil, err
+		}
+		if len(others) > 0 {
+			jobs = append(jobs, r.quickJob().with(others...)) // cached after "make test"
 		}
 		race = race.with("-short")
 	}
@@ -161,7 +169,24 @@ func (r runner) shortJobs(race job, packages []string) (jobs []job) {
 	if len(packages) > 0 {
 		jobs = append(jobs, race.with(packages...))
 	}
-	return jobs
+	return jobs, nil
+}
+
+// concurrent returns the packages that get the race detector in a brief run, and the others: programs,
+// simulations, and libraries that import neither sync nor sync/atomic.
+func concurrent(packages []string) (chosen, others []string, err error) {
+	const format = `{{if ne .Name "main"}}{{range .Imports}}{{if eq . "sync" "sync/atomic"}}{{$.ImportPath}} {{end}}{{end}}{{end}}`
+
+	others, packages = partition(packages, simulations)
+	out, err := process.Try(exec.Command("go", append([]string{"list", "-e", "-f", format}, packages...)...))
+	for _, p := range packages {
+		if slices.Contains(strings.Fields(out), p) {
+			chosen = append(chosen, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+	return chosen, others, err
 }
 
 // list returns the import paths of the packages that match the patterns, the slowest first.

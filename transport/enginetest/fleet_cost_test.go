@@ -60,7 +60,7 @@ func measureFleet(t *testing.T, n int) (cost costPerNode) {
 }
 
 func TestFleetCostIsLinear(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	small := measureFleet(t, 30)
 	for _, n := range []int{100, *largestFleet} {
 		const most = 1.15
@@ -81,7 +81,7 @@ func heapBytes() int64 {
 
 // Nodes with new names join, offer a function, subscribe, publish, are called, and leave.
 func TestMemoryIsFlatAfterManyJoins(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	bubble.Test(t, func(t *testing.T) {
 		f, network := &fleet{T: t}, inproc.New(inproc.Options{})
 		start := func(name string, onDemand bool) (*fleetNode, transport.Route) {
