@@ -148,6 +148,21 @@ func TestMembersMove(t *testing.T) {
 	}
 }
 
+// No member can dial the only voter back: the other one is empty, and waits for the voter's former address.
+func TestOnlyVoterMakesRoom(t *testing.T) {
+	long.Test(t)
+	for name, voterHost := range map[string]int{"swap": 1, "chain": 10} {
+		t.Run(name, func(t *testing.T) {
+			withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+				s.config.Expect = 2
+				closeReplicas(s.startOn(0, 1))
+				delete(s.disks, 1)
+				s.awaitHosts(s.startOn(voterHost, 0), voterHost, 0)
+			})
+		})
+	}
+}
+
 func TestObserverFollowsMovedMembers(t *testing.T) {
 	long.Test(t)
 	withStatefulSet(t, func(t *testing.T, s *statefulSet) {

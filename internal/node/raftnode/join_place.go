@@ -58,7 +58,7 @@ func (n *Node) place(ctx context.Context, a applicant) peerlist.JoinReply {
 	case n.runsAsListed(ctx, occupant, 0): // the two share a machine
 		p.KeepPort, p.patient = false, false
 	case before != nil && a.Rename == "":
-		n.moves.add(a)
+		n.moves.add(a, occupant.Name)
 		p.partners = n.partners(ctx, list, a.name, occupant)
 	}
 	return n.addToList(p)
@@ -151,12 +151,13 @@ type blockedMoves struct {
 
 type blockedMove struct {
 	applicant
-	at time.Time
+	occupant string // the name of the entry in its way
+	at       time.Time
 }
 
 func (m blockedMove) expired() bool { return time.Since(m.at) > blockedTime }
 
-func (b *blockedMoves) add(a applicant) {
+func (b *blockedMoves) add(a applicant, occupant string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -164,13 +165,26 @@ func (b *blockedMoves) add(a applicant) {
 		b.byName = make(map[string]blockedMove)
 	}
 	maps.DeleteFunc(b.byName, func(_ string, m blockedMove) bool { return m.expired() })
-	b.byName[a.name] = blockedMove{a, time.Now()}
+	b.byName[a.name] = blockedMove{a, occupant, time.Now()}
 }
 
 func (b *blockedMoves) remove(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.byName, name)
+}
+
+// waitFor reports whether a node has asked for the address of the entry with this name.
+func (b *blockedMoves) waitFor(occupant string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	for _, m := range b.byName {
+		if m.occupant == occupant && !m.expired() {
+			return true
+		}
+	}
+	return false
 }
 
 func (b *blockedMoves) get(name string) (applicant, bool) {

@@ -130,6 +130,9 @@ func (n *Node) findAddress(ctx context.Context, listed netip.Addr, own []netip.A
 
 	call, err := n.anyMember(ctx)
 	if err != nil {
+		if n.moves.waitFor(n.cfg.Name) { // the node that could dial back cannot start before this one has moved
+			return n.findAddressAlone(ctx, listed, own)
+		}
 		return netip.Addr{}, err
 	}
 
@@ -153,8 +156,8 @@ func (n *Node) findAddress(ctx context.Context, listed netip.Addr, own []netip.A
 	return netip.Addr{}, fmt.Errorf("%s reaches this node at none of %v: set Config.Advertise (kith agent --advertise)", call.Name, tried)
 }
 
-// findAddressAlone is findAddress for the only peer. It moves to an address of its machine to which
-// the addresses to join lead, unless it reaches itself at the listed one.
+// findAddressAlone is findAddress without another member. The node moves to an address of its machine to
+// which the addresses to join lead, unless it reaches itself at the listed one.
 func (n *Node) findAddressAlone(ctx context.Context, listed netip.Addr, own []netip.Addr) (netip.Addr, error) {
 	other, _ := n.link.Identify(ctx, netip.AddrPortFrom(listed, n.link.Addr().Port()).String())
 	if other.Incarnation == n.cfg.Incarnation {
