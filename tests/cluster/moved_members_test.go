@@ -163,6 +163,19 @@ func TestOnlyVoterMakesRoom(t *testing.T) {
 	}
 }
 
+func TestOnlyVoterMakesRoomForNewName(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		s.config.Expect = 2
+		closeReplicas(s.startOn(0, 1))
+		s.publishHosts(10, 0)
+
+		nodes := s.oneCluster(s.start(0, s.at(0, 10)), s.start(2, s.at(2, 0)))
+		sim.Must(t, nodes[0].EditPeers(t.Context(), func(list *peers.Peers) error { return list.Remove("app-1") }))
+		s.awaitHosts(nodes, 10, 0)
+	})
+}
+
 func TestObserverFollowsMovedMembers(t *testing.T) {
 	long.Test(t)
 	withStatefulSet(t, func(t *testing.T, s *statefulSet) {

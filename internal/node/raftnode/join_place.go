@@ -57,7 +57,9 @@ func (n *Node) place(ctx context.Context, a applicant) peerlist.JoinReply {
 	case occupant == nil || !p.patient:
 	case n.runsAsListed(ctx, occupant, 0): // the two share a machine
 		p.KeepPort, p.patient = false, false
-	case before != nil && a.Rename == "":
+	case before == nil:
+		n.moves.add(a, occupant.Name)
+	case a.Rename == "":
 		n.moves.add(a, occupant.Name)
 		p.partners = n.partners(ctx, list, a.name, occupant)
 	}
@@ -142,8 +144,8 @@ func (p *pendingJoin) apply(list *peers.Peers) (*peers.Peers, peerlist.JoinReply
 	return list, reply
 }
 
-// blockedMoves has the recent requests of listed nodes for an address that another entry has. The
-// zero value is ready to use.
+// blockedMoves has the recent requests for an address that another entry has. The zero value is
+// ready to use.
 type blockedMoves struct {
 	mu     sync.Mutex // guards byName
 	byName map[string]blockedMove
