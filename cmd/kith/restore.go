@@ -42,7 +42,7 @@ fencing tokens keep growing.
 FILE may be a pipe, or "-" for standard input; no copy of it is written to a disk. The
 directory must be empty, unless --replace is given: then the node's former state stays in
 it, in files whose names end in ".lost-" and the time. Run this as the user that runs the
-agent, or give the directory to that user afterwards. No agent needs to run.`,
+agent, or give that user the new directories afterwards. No agent needs to run.`,
 		Example: `  kith restore /var/backups/kith --dir /var/lib/kith/shop/alpha --name alpha
   gunzip < kith.gz | kith restore - --dir /var/lib/kith/shop/alpha --name alpha --yes
   kith agent --name alpha --dir /var/lib/kith/shop/alpha`,

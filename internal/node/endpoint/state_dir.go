@@ -43,8 +43,9 @@ func (c *Config) OpenStateDir(dir string, self statedir.Node) (lock io.Closer, e
 // example after a restore by root, so the node should not simply get a new one.
 func unusableDir(dir string, err error) error {
 	remedy := "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
-	if _, absent := os.Lstat(dir); absent == nil && errors.Is(err, os.ErrPermission) {
-		remedy = fmt.Sprintf("if %s is this node's, give it and its files to this user; otherwise %s", dir, remedy)
+	if _, statErr := os.Lstat(dir); errors.Is(err, os.ErrPermission) && !errors.Is(statErr, os.ErrNotExist) {
+		remedy = fmt.Sprintf("if %s is this node's, give it and its files to this user, who must also be able to enter its parents; "+
+			"otherwise %s", dir, remedy)
 	}
 	return fmt.Errorf("kith: state directory: %w; %s", err, remedy)
 }
