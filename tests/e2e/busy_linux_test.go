@@ -50,7 +50,7 @@ func occupyProcessor() {
 }
 
 func TestBusyProcessesKeepTheirLocks(t *testing.T) {
-	long.Costly(t)
+	long.Test(t)
 	c := newCluster(t, "alpha", "bravo", "charlie")
 	c.Command = func(string) []string { return []string{"env", "GOMAXPROCS=1", busyVariable + "=1"} }
 	for _, name := range c.Names {

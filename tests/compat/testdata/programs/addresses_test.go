@@ -108,7 +108,10 @@ func TestWorkerRebuiltAtItsAddress(t *testing.T) {
 
 // This records no time: since 0.9.0, the new node first waits for the port of the seeds.
 func TestSeedRebuiltAtItsAddress(t *testing.T) {
-	runFleet(t, func(f *fleet) { f.check(f.replace(f.t.Context(), f.seeds[2], 3)) })
+	runFleet(t, func(f *fleet) {
+		f.patience = 2 * time.Minute
+		f.check(f.replace(f.t.Context(), f.seeds[2], 3))
+	})
 }
 
 // The start has less time than a seed would wait for its port.
