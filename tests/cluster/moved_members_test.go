@@ -296,8 +296,8 @@ func TestNewMachineAtListedAddress(t *testing.T) {
 	})
 }
 
-// The seeds cannot spare the new machine, but statefulSet.start has a deadline.
-func TestWaitForPortEndsBeforeDeadline(t *testing.T) {
+// Nobody removes the old entry, and only one other seed answers.
+func TestWaitForPortEnds(t *testing.T) {
 	long.Test(t)
 	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
 		s.startOn(0, 1, 2)[2].Close()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/connlimit"
@@ -12,78 +12,57 @@ import (
 )
 
 const (
-	// seedPatience is how long a seed waits for its port if the other seeds can do without it.
+	// seedPatience is how long a seed waits for its port.
 	seedPatience = 45 * time.Second
-	// spareSeeds is how many members the seeds must lead to without a node that takes another port.
-	spareSeeds = 2
 	// startReserve is the time before the deadline of a start that is not spent on the wait. It covers
 	// the pause between two attempts, and a join.
 	startReserve = 2 * joinTimeout
 )
 
-// portWait decides how long a new node waits for the port of the seeds, which the entry of a stopped
-// node has. A roll-out may remove that entry only when the new node is ready, so the node takes the
-// next port if the seeds can do without it, or if its start would fail otherwise. It is safe for
-// concurrent use.
+// portWait lets a new seed wait for the port of the seeds, which the entry of a stopped node has. The
+// wait always ends, because a roll-out may remove that entry only when the new node is ready. It is
+// safe for concurrent use.
 type portWait struct {
 	cfg      *Config
 	contacts []string
 	began    time.Time
-
-	mu      sync.Mutex      // guards the fields below
-	members map[string]bool // that have answered since the node may give up
-	over    bool
+	over     atomic.Bool
 }
 
 func newPortWait(cfg *Config, contacts []string) *portWait {
-	return &portWait{cfg: cfg, contacts: contacts, began: time.Now(), members: make(map[string]bool)}
+	return &portWait{cfg: cfg, contacts: contacts, began: time.Now()}
 }
 
-func (w *portWait) isOver() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.over
-}
+func (w *portWait) isOver() bool { return w.over.Load() }
 
 // note takes an attempt at addr that has found the port occupied. It waits for DNS.
 func (w *portWait) note(ctx context.Context, addr string, a attempt) {
-	if needed, mayEnd := w.membersNeeded(ctx, addr, a); mayEnd && w.count(a.answer.member.Name, needed) {
+	if w.hasTime(ctx) && w.isSeed(ctx, addr, a) {
+		return
+	}
+	if !w.over.Swap(true) {
 		w.cfg.Log.Warn("taking the next free port, to which the seeds do not lead; "+
 			"to choose the port, set Config.JoinPort (kith agent --port)", "reason", a.err)
 	}
 }
 
-// membersNeeded returns how many members must have answered to end the wait, and false if it is too early.
-func (w *portWait) membersNeeded(ctx context.Context, addr string, a attempt) (int, bool) {
+func (w *portWait) hasTime(ctx context.Context) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < startReserve {
-		return 1, true
+		return false
 	}
-
-	asked := connlimit.Host(addr)
-	seeds := w.resolve(ctx, w.contacts...)
-	own := append(w.resolve(ctx, a.occupied), w.cfg.Host.Addresses...)
-	isOwn := func(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(own, ip) }
-	isOther := func(ip netip.Addr) bool { return ip != asked && ip.Is4() == asked.Is4() }
-	balanced := asked != a.answer.member.Addr.Addr() // a load balancer may lead to any node
-
-	switch {
-	case balanced || slices.ContainsFunc(seeds, isOwn):
-		return spareSeeds, time.Since(w.began) >= seedPatience
-	case slices.ContainsFunc(seeds, isOther):
-		return spareSeeds, true
-	}
-	return 1, true // the only seed has answered
+	return time.Since(w.began) < seedPatience
 }
 
-// count adds a member that has answered, and reports whether that ends the wait.
-func (w *portWait) count(member string, needed int) (ends bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// isSeed reports whether the contacts may lead other nodes to this one.
+func (w *portWait) isSeed(ctx context.Context, addr string, a attempt) bool {
+	if connlimit.Host(addr) != a.answer.member.Addr.Addr() {
+		return true // a load balancer may lead to any node
+	}
 
-	w.members[member] = true
-	ends = !w.over && len(w.members) >= needed
-	w.over = w.over || ends
-	return ends
+	own := append(w.resolve(ctx, a.occupied), w.cfg.Host.Addresses...)
+	return slices.ContainsFunc(w.resolve(ctx, w.contacts...), func(ip netip.Addr) bool {
+		return ip.IsLoopback() || slices.Contains(own, ip)
+	})
 }
 
 // resolve returns the IP addresses of each HOST:PORT that has some.

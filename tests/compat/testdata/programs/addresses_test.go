@@ -114,6 +114,18 @@ func TestSeedRebuiltAtItsAddress(t *testing.T) {
 	})
 }
 
+// When the second seed is rebuilt, only one other still has the port of the seeds.
+func TestTwoSeedsRebuilt(t *testing.T) {
+	runFleet(t, func(f *fleet) {
+		f.patience = time.Hour
+		ctx, cancel := context.WithTimeout(f.t.Context(), 3*time.Minute)
+		defer cancel()
+
+		f.check(f.replace(ctx, f.seeds[2], 3))
+		f.check(f.replace(ctx, f.seeds[1], 2))
+	})
+}
+
 // The start has less time than a seed would wait for its port.
 func TestSeedRebuiltInHurry(t *testing.T) {
 	runFleet(t, func(f *fleet) {
