@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // report is what a program has seen. The type of this name in testdata/programs describes the fields.
@@ -33,6 +35,9 @@ func (r report) failure() string {
 	return ""
 }
 
+// heartbeat is the time between two heartbeats of the Raft leader.
+const heartbeat = timeouts.HeartbeatTicks * timeouts.Tick
+
 // regressions returns the figures in which now is worse than before, by their names in
 // testdata/README.md, with their values.
 //
@@ -49,7 +54,8 @@ func regressions(before, now report) map[string]string {
 			worse[figure] = fmt.Sprintf("%v instead of %v", now, before)
 		}
 	}
-	took("mean", before.Mean, now.Mean, 1.5, 10*time.Millisecond)
+	// In any run, one call may just miss a heartbeat. Only many calls average that out.
+	took("mean", before.Mean, now.Mean, 1.5, 10*time.Millisecond+heartbeat/time.Duration(before.Done))
 	took("slowest", before.Slowest, now.Slowest, 2, time.Second)
 	took("takeover", before.Takeover, now.Takeover, 1.5, 100*time.Millisecond)
 	took("stop", before.Stop, now.Stop, 1.5, time.Second)
@@ -83,6 +89,8 @@ func TestRegressions(t *testing.T) {
 	}{
 		"noise":                 {func(_, r *report) { r.Mean, r.Takeover, r.Sent = 25*time.Millisecond, 30*time.Millisecond, 1200<<10 }, ""},
 		"slow calls":            {func(_, r *report) { r.Mean *= 3 }, "mean"},
+		"only call is unlucky":  {func(old, r *report) { old.Done, r.Done, r.Mean = 1, 1, r.Mean+heartbeat }, ""},
+		"only call is slow":     {func(old, r *report) { old.Done, r.Done, r.Mean = 1, 1, r.Mean+2*heartbeat }, "mean"},
 		"one slow call":         {func(_, r *report) { r.Slowest *= 4 }, "slowest"},
 		"takeover by the TTL":   {func(_, r *report) { r.Takeover = 5 * time.Second }, "takeover"},
 		"slow stop":             {func(_, r *report) { r.Stop *= 5 }, "stop"},
