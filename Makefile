@@ -24,14 +24,14 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-simulations test-race test-demo test-previous test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-race test-demo test-previous test-newest test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
 	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
 
 # The compiler and the simulations allocate much and keep little. With fewer collections they need
 # about a quarter less time. Benchmarks keep the default.
-$(SHARED) test-install test-newest soak build-all: export GOGC = 400
+$(SHARED) test-install test-windows soak build-all: export GOGC = 400
 
 # See internal/testutil/long. "make test" overrides this with -short.
 export LONG_TESTS = 1
