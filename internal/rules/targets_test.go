@@ -62,7 +62,7 @@ func moduleOf(file string) string {
 func TestEachTargetIsStep(t *testing.T) {
 	steps := slices.Concat(
 		wordsIn(t, ".ci/run", `^[^#\n]*\bsteps (.*)`),
-		wordsIn(t, ".ci/release", `^[^#\n]*\bsteps (.*)`),
+		wordsIn(t, ".ci/release", `^[^#\n]*\b(?:steps|shared) (.*)`),
 	)
 
 	targets := wordsIn(t, "Makefile", `^(test[\w-]*):`)
