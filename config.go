@@ -57,9 +57,9 @@ type Config struct {
 	// finds. Otherwise the nodes form one when all addresses answer, and at least Expect nodes have
 	// all found each other there. Further nodes join. Start waits for this as long as its context
 	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
-	// addresses in Join, unless JoinPort is set. If the list has a stopped node at that address, the
-	// node takes the next port and warns. A node that Join leads to first waits up to 45 s for that
-	// entry to move or be removed, but not in the last 20 s before the deadline of Start's context.
+	// addresses in Join, unless JoinPort is set. If the list has a stopped member at that address,
+	// the node takes the address, and logs how to remove that member. With JoinPort, or with a name
+	// that is listed elsewhere, it waits instead until that entry moves or is removed.
 	// A name in Join whose first part is the node's name serves as Advertise.
 	//
 	// If enough new nodes find only each other, they form a second cluster. So prefer fixed names

@@ -273,43 +273,6 @@ func TestMembersMoveBesideAnotherCluster(t *testing.T) {
 	})
 }
 
-func TestNewMachineAtListedAddress(t *testing.T) {
-	long.Test(t)
-	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
-		nodes := s.startOn(0, 1, 2)
-		nodes[2].Close()
-
-		successor := s.start(3, s.at(3, 2))
-		time.Sleep(12 * time.Second)
-		if list := nodes[0].Peers(); len(list.Peers) != 3 || !strings.Contains(s.logged(), "`kith peers remove app-2`") {
-			t.Fatalf("the new machine does not wait with advice; the list is %v", list.Peers)
-		}
-
-		sim.Must(t, nodes[0].EditPeers(t.Context(), func(list *peers.Peers) error { return list.Remove("app-2") }))
-		nodes[2] = s.oneCluster(successor)[0]
-		s.awaitHosts(nodes, 0, 1, 2)
-
-		neighbor := s.oneCluster(s.start(4, s.at(4, 2), func(c *kith.Config) { c.NoBootstrap = true }))[0]
-		if port := neighbor.Self().Control(); port != 7001 {
-			t.Errorf("a second node of that machine has port %d", port)
-		}
-	})
-}
-
-// Nobody removes the old entry, and only one other seed answers.
-func TestWaitForPortEnds(t *testing.T) {
-	long.Test(t)
-	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
-		s.startOn(0, 1, 2)[2].Close()
-		s.publishHosts(1, 2)
-
-		successor := s.oneCluster(s.start(3, s.at(3, 2)))[0]
-		if port := successor.Self().Control(); port != 7001 || !strings.Contains(s.logged(), "taking the next free port") {
-			t.Errorf("the new machine has port %d; want 7001, and a warning", port)
-		}
-	})
-}
-
 // A removal can be in the logs when all nodes stop, and take effect after their next start.
 func TestRetiredInLastRun(t *testing.T) {
 	long.Test(t)

@@ -55,8 +55,6 @@ type attempt struct {
 	err     error
 	answer  answer   // if the verdict is accepted
 	records []string // the addresses of a contact that has a host name
-
-	occupied string // see peerlist.JoinReply; answer then has the member
 }
 
 // search asks contacts until one accepts. A silent contact never delays the others for long, and a

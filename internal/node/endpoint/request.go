@@ -55,6 +55,7 @@ type answer struct {
 	list   *peers.Peers
 	member link.Identity
 	local  netip.Addr // this node's end of the connection
+	advice string     // see peerlist.JoinReply
 }
 
 // send makes the request at the contacts until one accepts it, and then sets c.Joined, and
@@ -88,18 +89,11 @@ func (c *Config) send(ctx context.Context, r request, contacts []string) (answer
 	defer done()
 	greeting.Go(func() { greet(searching, joiner, greeted) })
 
-	port := newPortWait(c, contacts)
 	s := search{
 		contacts: contacts,
 		network:  c.Network,
 		ask: func(ctx context.Context, addr string, connected func()) attempt {
-			r := r // attempts overlap
-			r.KeepPort = r.KeepPort && !port.isOver()
-			a := r.ask(ctx, joiner, addr, connected)
-			if a.occupied != "" {
-				port.note(ctx, addr, a)
-			}
-			return a
+			return r.ask(ctx, joiner, addr, connected)
 		},
 		log:          c.Log,
 		patience:     r.patience,
@@ -108,6 +102,10 @@ func (c *Config) send(ctx context.Context, r request, contacts []string) (answer
 	a, err := s.run(ctx)
 	if err != nil {
 		return a, err
+	}
+
+	if a.advice != "" {
+		c.Log.Warn("the peers list had another node at this address", "advice", a.advice)
 	}
 
 	c.Joined = a.member.ClusterID
@@ -190,9 +188,9 @@ func (r request) ask(ctx context.Context, joiner *link.Joiner, addr string, conn
 		return attempt{verdict: refused, err: fmt.Errorf("%s at %s sent a malformed answer", id.Name, addr)}
 	case reply.Error == "":
 		local := connlimit.Host(conn.LocalAddr().String())
-		return r.accept(answer{list: reply.Peers, member: id, local: local})
+		return r.accept(answer{list: reply.Peers, member: id, local: local, advice: reply.Advice})
 	case reply.Later:
-		return attempt{verdict: busy, err: errors.New(reply.Error), occupied: reply.Occupied, answer: answer{member: id}}
+		return attempt{verdict: busy, err: errors.New(reply.Error)}
 	case reply.Everywhere:
 		return attempt{verdict: rejected, err: errors.New(reply.Error)}
 	}

@@ -32,8 +32,8 @@ type JoinRequest struct {
 	Port uint16 `json:"port,omitempty"` // of messages; 0 means that of the member, or the next free one at the same address
 	// ControlPort is that of a new entry with Port; 0 means the default.
 	ControlPort uint16 `json:"control_port,omitempty"`
-	// KeepPort rules out the next free port, except on loopback: the node waits while another entry
-	// has its address. Releases before 0.9.0 ignore it.
+	// KeepPort asks for the member's port even if the entry of a stopped node has it, except on
+	// loopback. Releases before 0.9.0 ignore it.
 	KeepPort bool `json:"keep_port,omitempty"`
 	// Zone is that of a new entry. Earlier releases ignore it.
 	Zone string `json:"zone,omitempty"`
@@ -67,8 +67,8 @@ type JoinReply struct {
 	Later bool         `json:"later,omitempty"` // the reason will probably pass
 	// Everywhere means that all members would give this reason.
 	Everywhere bool `json:"everywhere,omitempty"`
-	// Occupied is the control address for which the node has to wait only because of KeepPort.
-	Occupied string `json:"occupied,omitempty"`
+	// Advice is for the log of a node that was added at the address of a stopped one.
+	Advice string `json:"advice,omitempty"`
 	// From is the address from which a DialBack has come. Releases before 0.9.0 leave it out.
 	From netip.Addr `json:"from,omitzero"`
 }
@@ -140,7 +140,11 @@ func (r JoinRequest) Change(list *peers.Peers, via *peers.Peer, name string, fro
 	// The new name is there already if the answer to an earlier request was lost.
 	for _, known := range []string{name, former} {
 		if before, err := list.Get(known); err == nil {
-			return before, r.rejoin(before, via, name, from)
+			after = r.rejoin(before, via, name, from)
+			if r.ChoosesPort(before) {
+				r.choosePort(list, after)
+			}
+			return before, after
 		}
 	}
 
@@ -164,8 +168,23 @@ func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from
 	}
 
 	r.setHost(p, via, from)
-	if p.Port != 0 {
-		return p
+	if r.ChoosesPort(nil) {
+		p.Port, p.ControlPort = via.Port, via.ControlPort
+		r.choosePort(list, p)
+	}
+	return p
+}
+
+// ChoosesPort reports whether the member chooses the node's port: the node states none, does not
+// listen yet, and has no address in the list. before is its entry, or nil.
+func (r JoinRequest) ChoosesPort(before *peers.Peer) bool {
+	return r.Port == 0 && !r.IfListed && (before == nil || HasVacated(before))
+}
+
+// choosePort raises the ports of p to the next ones that are free on its host, unless it keeps them.
+func (r JoinRequest) choosePort(list *peers.Peers, p *peers.Peer) {
+	if r.KeepPort && !p.IsLoopback() {
+		return
 	}
 
 	taken := make(map[uint16]bool)
@@ -175,16 +194,11 @@ func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from
 		}
 	}
 
-	p.Port, p.ControlPort = via.Port, via.ControlPort
-	if r.KeepPort && !p.IsLoopback() {
-		return p
-	}
 	for taken[p.Port] || taken[p.Control()] {
 		if p.Port++; p.ControlPort > 0 {
 			p.ControlPort++
 		}
 	}
-	return p
 }
 
 // rejoin returns the entry of a node that has returned, perhaps with another name, PID, port or

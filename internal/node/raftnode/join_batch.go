@@ -32,6 +32,8 @@ type pendingJoin struct {
 	applicant
 	// partners move in the same edit, to free the address that this node asks for.
 	partners []applicant
+	// vacates names an entry that gives up that address in the same edit.
+	vacates string
 	// patient means that the node waits if another entry has that address.
 	patient bool
 

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -57,6 +59,8 @@ func (n *Node) place(ctx context.Context, a applicant) peerlist.JoinReply {
 	case occupant == nil || !p.patient:
 	case n.runsAsListed(ctx, occupant, 0): // the two share a machine
 		p.KeepPort, p.patient = false, false
+	case a.KeepPort && a.ChoosesPort(before):
+		return n.placeBesideStopped(p, occupant)
 	case before == nil:
 		n.moves.add(a, occupant.Name)
 	case a.Rename == "":
@@ -64,6 +68,30 @@ func (n *Node) place(ctx context.Context, a applicant) peerlist.JoinReply {
 		p.partners = n.partners(ctx, list, a.name, occupant)
 	}
 	return n.addToList(p)
+}
+
+// placeBesideStopped adds a node that asks for the port of the seeds, which an entry without a running
+// node has. It must not wait for an operator: the cluster may be short of a voter meanwhile.
+//
+// The entry vacates its address, unless a file states that, or its node has yet to become a member and
+// may be starting on the same machine. Then the new node gets the next port.
+func (n *Node) placeBesideStopped(p *pendingJoin, stopped *peers.Peer) peerlist.JoinReply {
+	result := "this node has taken that address"
+	if n.cfg.NoOwnList && n.isMember(stopped.Name) {
+		p.vacates = stopped.Name
+	} else {
+		p.KeepPort, p.patient = false, false
+		result = "this node has taken the next free port, to which the seeds do not lead"
+	}
+
+	reply := n.addToList(p)
+	reply.Advice = fmt.Sprintf("%[1]s does not answer at %[2]s, and %[3]s: if %[1]s is gone, run `kith peers remove %[1]s` on a member",
+		stopped.Name, stopped.ControlEndpoint(), result)
+	return reply
+}
+
+func (n *Node) isMember(name string) bool {
+	return slices.ContainsFunc(n.Status().Members, func(m consensus.MemberStatus) bool { return m.Name == name })
 }
 
 // runsAsListed reports whether a peer answers at its listed address, in another incarnation than
@@ -119,13 +147,16 @@ func (p *pendingJoin) apply(list *peers.Peers) (*peers.Peers, peerlist.JoinReply
 		return next, peerlist.JoinReply{}
 	}
 
-	before, after, moves := p.change(list)
+	_, after, moves := p.change(list)
 	occupant := peerlist.Occupant(list, after)
 	if occupant == nil || !moves || !p.patient {
 		return list, peerlist.RejectEverywhere(err)
 	}
 
 	entries := []*peers.Peer{after}
+	if occupant.Name == p.vacates {
+		entries = append(entries, peerlist.Vacate(list, occupant))
+	}
 	for _, partner := range p.partners {
 		if before, after, _ := partner.change(list); before != nil {
 			entries = append(entries, after)
@@ -135,13 +166,9 @@ func (p *pendingJoin) apply(list *peers.Peers) (*peers.Peers, peerlist.JoinReply
 		return next, peerlist.JoinReply{}
 	}
 
-	reply := peerlist.Reject(true, "the peers list has %[1]s at %[2]s, the address of %[3]s: "+
+	return list, peerlist.Reject(true, "the peers list has %[1]s at %[2]s, the address of %[3]s: "+
 		"start %[1]s at its new address or, if it is gone, run `kith peers remove %[1]s` on a member",
 		occupant.Name, occupant.ControlEndpoint(), after.Name)
-	if before == nil && p.Port == 0 {
-		reply.Occupied = after.ControlEndpoint()
-	}
-	return list, reply
 }
 
 // blockedMoves has the recent requests for an address that another entry has. The zero value is

@@ -57,6 +57,8 @@ type Config struct {
 	JoinAddrs []string
 	// Advertise is the address that it then asks for, "" for the one from which it connects.
 	Advertise string
+	// NoOwnList means that no file or server states the addresses in this node's list.
+	NoOwnList bool
 	// BootstrapVoters overrides which voters must be present for the bootstrap (S1).
 	BootstrapVoters []string
 	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"reflect"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,13 +25,11 @@ type fleet struct {
 	network *memnet.Network
 	disks   map[string]*memdisk.Disk
 	seeds   [3]*kith.Node
-
-	patience time.Duration // of start
 }
 
 func runFleet(t *testing.T, main func(*fleet)) {
 	bubble.Test(t, func(t *testing.T) {
-		f := &fleet{recorder: record(t), network: memnet.New(1), disks: map[string]*memdisk.Disk{}, patience: time.Minute}
+		f := &fleet{recorder: record(t), network: memnet.New(1), disks: map[string]*memdisk.Disk{}}
 		f.network.SetDefault(memnet.Conditions{Delay: time.Millisecond})
 		t.Cleanup(func() {
 			f.network.Close()
@@ -77,7 +76,7 @@ func (f *fleet) config(name string, address int) kith.Config {
 
 // start starts a node, and waits until it is ready.
 func (f *fleet) start(cfg kith.Config) (*kith.Node, error) {
-	ctx, cancel := context.WithTimeout(f.t.Context(), f.patience)
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
 
 	node, err := kith.Start(ctx, cfg)
@@ -106,31 +105,29 @@ func TestWorkerRebuiltAtItsAddress(t *testing.T) {
 	})
 }
 
-// This records no time: since 0.9.0, the new node first waits for the port of the seeds.
 func TestSeedRebuiltAtItsAddress(t *testing.T) {
 	runFleet(t, func(f *fleet) {
-		f.patience = 2 * time.Minute
-		f.check(f.replace(f.t.Context(), f.seeds[2], 3))
+		for _, i := range []int{2, 1} {
+			f.call(0, time.Minute, func(ctx context.Context, _ int) error { return f.replace(ctx, f.seeds[i], i+1) })
+		}
 	})
 }
 
-// When the second seed is rebuilt, only one other still has the port of the seeds.
-func TestTwoSeedsRebuilt(t *testing.T) {
+// A roll-out rebuilds a seed every 30 s. It neither asks whether the last one is ready, nor removes an entry.
+func TestSeedsRebuiltOnTimer(t *testing.T) {
 	runFleet(t, func(f *fleet) {
-		f.patience = time.Hour
-		ctx, cancel := context.WithTimeout(f.t.Context(), 3*time.Minute)
-		defer cancel()
-
-		f.check(f.replace(ctx, f.seeds[2], 3))
-		f.check(f.replace(ctx, f.seeds[1], 2))
-	})
-}
-
-// The start has less time than a seed would wait for its port.
-func TestSeedRebuiltInHurry(t *testing.T) {
-	runFleet(t, func(f *fleet) {
-		f.patience = 10 * time.Second
-		f.call(0, time.Minute, func(ctx context.Context, _ int) error { return f.replace(ctx, f.seeds[2], 3) })
+		var starts sync.WaitGroup
+		for _, i := range []int{2, 1} {
+			f.must(f.seeds[i].Leave(f.t.Context()))
+			cfg := f.config(nodeNames[i]+"-2", i+1)
+			starts.Go(func() {
+				_, err := f.start(cfg)
+				f.check(err)
+			})
+			time.Sleep(30 * time.Second)
+		}
+		starts.Wait()
+		f.call(0, time.Minute, func(ctx context.Context, _ int) error { return f.seeds[0].Ready(ctx) })
 	})
 }
 

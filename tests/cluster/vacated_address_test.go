@@ -1,0 +1,94 @@
+package cluster_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
+)
+
+// onlyJoins lets a node with Expect start on a machine on which another has the port of the seeds.
+func onlyJoins(c *kith.Config) { c.NoBootstrap = true }
+
+// Each seed is rebuilt under a new name, and the old entries are removed only at the end.
+func TestNewMachineAtListedAddress(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		nodes := s.startOn(0, 1, 2)
+		for i := range nodes {
+			sim.Must(t, nodes[i].Leave(t.Context()))
+			began := time.Now()
+			nodes[i] = s.oneCluster(s.start(3+i, s.at(3+i, i)))[0]
+			if took := time.Since(began); took > 5*time.Second {
+				t.Errorf("%s is ready after %v", nodes[i].Name(), took)
+			}
+			time.Sleep(30 * time.Second) // it gets the vote
+		}
+
+		for i := range nodes {
+			old := fmt.Sprint("app-", i)
+			if !strings.Contains(s.logged(), "`kith peers remove "+old+"`") {
+				t.Errorf("the log has no advice about %s", old)
+			}
+			sim.Must(t, nodes[0].EditPeers(t.Context(), func(list *peers.Peers) error { return list.Remove(old) }))
+		}
+		s.awaitHosts(nodes, 0, 1, 2)
+	})
+}
+
+// A member whose address a new node has taken is still a member.
+func TestMemberReturnsAfterVacating(t *testing.T) {
+	long.Test(t)
+	for name, comeBack := range map[string]func(s *statefulSet, others []*kith.Node){
+		"elsewhere": func(s *statefulSet, others []*kith.Node) {
+			s.awaitHosts(append(others, s.oneCluster(s.start(3, s.at(3, 10)))...), 0, 1, 2, 10)
+		},
+		"without its disk": func(s *statefulSet, others []*kith.Node) {
+			delete(s.disks, 3)
+			s.awaitHosts(append(others, s.oneCluster(s.start(3, s.at(3, 10)))...), 0, 1, 2, 10)
+		},
+		"when all move": func(s *statefulSet, others []*kith.Node) {
+			closeReplicas(others)
+			s.awaitHosts(s.startOn(10, 0, 1, 2), 10, 0, 1, 2)
+		},
+		"on the same machine": func(s *statefulSet, _ []*kith.Node) {
+			if self := s.oneCluster(s.start(3, s.at(3, 2)))[0].Self(); self.ControlEndpoint() != s.addr(2).String()+":7001" {
+				s.t.Errorf("it runs as %v", self)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+				s.publishHosts(0, 1, 2)
+				nodes := s.oneCluster(s.start(0), s.start(1), s.start(3, s.at(3, 2)))
+				nodes[2].Close()
+				nodes[2] = s.oneCluster(s.start(2))[0]
+				if p, err := nodes[2].Peers().Get("app-3"); err != nil || p.Host() != "0.0.0.1" {
+					t.Fatalf("the stopped node is listed as %v, error %v", p, err)
+				}
+				comeBack(s, nodes)
+			})
+		})
+	}
+}
+
+// A node that runs or starts keeps its address.
+func TestNewNodesShareMachine(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		s.startOn(0, 1, 2)
+		var ports []uint16
+		for _, node := range s.oneCluster(s.start(3, s.at(3, 2), onlyJoins), s.start(4, s.at(4, 9), onlyJoins), s.start(5, s.at(5, 9), onlyJoins)) {
+			ports = append(ports, node.Self().Control())
+		}
+		if slices.Sort(ports[1:]); !slices.Equal(ports, []uint16{7001, 7000, 7001}) {
+			t.Errorf("the ports are %v", ports)
+		}
+	})
+}
