@@ -98,6 +98,24 @@ func (o *operator) reuseAddress() bool {
 	return true
 }
 
+// takeAddress gives the address of a stopped machine to a new one. The stopped one returns elsewhere.
+func (o *operator) takeAddress() bool {
+	if len(o.movable()) == 0 || o.hostNames || len(o.machines) >= maxMachines {
+		return false
+	}
+	o.joinByService()
+
+	old, m := pick(o.dice, o.movable()), o.newMachine()
+	m.addr, m.file, m.join = old.addr, "", old.join
+	o.stopSomehow(old)
+	o.relocate(old)
+
+	o.machines = append(o.machines, m)
+	o.disturb(old, m)
+	o.startInAnyOrder([]*machine{old, m})
+	return true
+}
+
 // retireAll stops all machines at once with --retire-on-stop, and starts them again.
 func (o *operator) retireAll() bool {
 	if slices.ContainsFunc(o.machines, func(m *machine) bool { return m.file != "" }) {

@@ -55,6 +55,7 @@ var expectProcedures = []procedure{
 	{"empty beside the cluster", 2, (*operator).emptyBesideCluster},
 	{"change addresses", 4, (*operator).changeAddresses},
 	{"reuse an address", 1, (*operator).reuseAddress},
+	{"take an address", 2, (*operator).takeAddress},
 	{"retire all", 1, (*operator).retireAll},
 }
 
