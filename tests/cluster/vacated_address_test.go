@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/sim"
 )
@@ -89,6 +90,57 @@ func TestNewNodesShareMachine(t *testing.T) {
 		}
 		if slices.Sort(ports[1:]); !slices.Equal(ports, []uint16{7001, 7000, 7001}) {
 			t.Errorf("the ports are %v", ports)
+		}
+	})
+}
+
+// A paused node still has its sockets.
+func TestNewNodeBesideSilentOne(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		s.startOn(0, 1, 2)[2].Close()
+		defer sim.NoError(s.network.Host(s.addr(2)).ListenPacket(t.Context(), ":7000")).Close()
+
+		if self := s.oneCluster(s.start(3, s.at(3, 2), onlyJoins))[0].Self(); self.Control() != 7001 {
+			t.Errorf("the new node runs as %v", self)
+		}
+	})
+}
+
+// A node that was only cut off gets its address back, also if its file states that.
+func TestRunningNodeReclaimsAddress(t *testing.T) {
+	long.Test(t)
+	check := func(t *testing.T, nodes []*kith.Node) {
+		time.Sleep(5 * time.Second)
+		self := nodes[2].Self()
+		sim.Must(t, nodes[0].EditPeers(t.Context(), func(list *peers.Peers) error {
+			return list.Update(self.Name, func(p *peers.Peer) { p.IPAddr = "0.0.0.1" })
+		}))
+
+		time.Sleep(5 * time.Second)
+		if p := sim.NoError(nodes[0].Peers().Get(self.Name)); p.Host() != self.Host() || !nodes[2].Status().Healthy() {
+			t.Errorf("it is listed as %v, with the problems %q", p, nodes[2].Status().Problems)
+		}
+	}
+
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) { check(t, s.startOn(0, 1, 2)) })
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) { check(t, c.Nodes()) })
+}
+
+func TestNewMachineAsksObserver(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		nodes := s.startOn(0, 1, 2)
+		s.oneCluster(s.start(7, observeAtSeedPort))
+		nodes[2].Close()
+		s.publishHosts(7)
+
+		if self := s.oneCluster(s.start(3, s.at(3, 2)))[0].Self(); self.Control() != 7000 {
+			t.Errorf("the new node runs as %v", self)
+		}
+		time.Sleep(20 * time.Second)
+		if problems := fmt.Sprint(nodes[0].Status().Problems); !strings.Contains(problems, "a new node has taken its address") {
+			t.Errorf("the problems are %s", problems)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
@@ -36,6 +37,9 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 			out.LastError, out.NotRunning = link.DescribeDialError(seeds[i].LastError)
 			out.Stopped = link.Refused(seeds[i].LastError)
 			out.Lookup, _ = errors.AsType[*net.DNSError](seeds[i].LastError)
+		}
+		if peerlist.HasVacated(p) {
+			out.LastError, out.NotRunning = "a new node has taken its address", true
 		}
 		if i >= 0 {
 			out.Attempts, out.LastTry, out.NextTry = seeds[i].Attempts, seeds[i].LastTry, seeds[i].NextTry

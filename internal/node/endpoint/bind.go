@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -37,6 +39,13 @@ func (c *Config) CheckBind(ctx context.Context) error {
 		return fmt.Errorf("kith: cannot listen on Config.Bind (--bind): %w; give an IP address of this machine", err)
 	}
 	return socket.Close()
+}
+
+// IsControlPortFree reports whether no process of this machine has the control port that belongs to a
+// message port. It listens there for a moment.
+func (c *Config) IsControlPortFree(ctx context.Context, port uint16) bool {
+	socket, err := c.Network.ListenPacket(ctx, net.JoinHostPort(hostOf(c.Bind), strconv.Itoa(int(port)+ControlOffset)))
+	return err == nil && socket.Close() == nil
 }
 
 // chooseBind returns the address to listen on, the zero one for all: the one that others dial may

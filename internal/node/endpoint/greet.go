@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
 )
@@ -19,7 +20,7 @@ const maxGreeted = 5
 
 // firstPeers returns the peers with the lowest PIDs, which form clusters, without the one called self.
 func firstPeers(list *peers.Peers, self string) []*peers.Peer {
-	others := slices.DeleteFunc(list.Sorted(), func(p *peers.Peer) bool { return p.Name == self })
+	others := slices.DeleteFunc(list.Sorted(), func(p *peers.Peer) bool { return p.Name == self || peerlist.HasVacated(p) })
 	return others[:min(len(others), maxGreeted)]
 }
 

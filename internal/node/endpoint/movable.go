@@ -12,14 +12,17 @@ import (
 // or setting of the node states it.
 func (e *Endpoint) IsMovable() bool {
 	ip := e.listedIP()
-	return e.cfg.NoOwnList && e.cfg.Advertise == "" && ip.IsValid() && !ip.IsLoopback()
+	return e.placesItself() && e.cfg.Advertise == "" && ip.IsValid() && !ip.IsLoopback()
 }
 
 // MustPublish reports whether the node must make sure that its entry has Config.Advertise. A list
 // that it has only remembered or received may be outdated.
 func (e *Endpoint) MustPublish() bool {
-	return e.FormerHost != "" || e.cfg.NoOwnList && e.cfg.Advertise != ""
+	return e.FormerHost != "" || e.placesItself() && e.cfg.Advertise != ""
 }
+
+// placesItself reports whether the node has an entry that no list of its own states.
+func (e *Endpoint) placesItself() bool { return e.cfg.NoOwnList && e.cfg.Observer == nil }
 
 // MayHaveMoved reports whether the node is movable, its machine lacks the address of its entry, and
 // no member has confirmed that entry at this start. It may also be behind NAT, or a clone.

@@ -30,8 +30,11 @@ func Vacate(list *peers.Peers, p *peers.Peer) *peers.Peer {
 	return p
 }
 
-// HasVacated reports whether the entry has a placeholder of [Vacate] as its address.
+// IsPlaceholder reports whether [Vacate] can choose this address.
+func IsPlaceholder(ip netip.Addr) bool { return nowhere(ip).Contains(ip) }
+
+// HasVacated reports whether the entry has a placeholder as its address. p may be nil.
 func HasVacated(p *peers.Peer) bool {
 	ip, _ := netip.ParseAddr(p.Host())
-	return nowhere(ip).Contains(ip)
+	return IsPlaceholder(ip)
 }

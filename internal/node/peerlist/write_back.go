@@ -13,7 +13,7 @@ import (
 )
 
 // WriteBack makes the content of this node's file follow the agreed list. path is the file, "" for a node without one, which only
-// remembers the list for its next start. self is the node's name: a list without it is not written. It must be called before Run.
+// remembers the list for its next start. self is the node's name: a list without its address is not written. It must be called before Run.
 func (r *Reconciler) WriteBack(path, self string) { r.file, r.self = path, self }
 
 // Adopt takes the agreed list as that of a node that has none of its own, and creates the file. It blocks for the disk.
@@ -55,7 +55,7 @@ func (r *Reconciler) writeBack(ctx context.Context) error {
 	before, base, conflicts := r.edited, r.base, len(r.conflicts)+len(r.undone)+len(r.waiting.Peers)
 	r.mu.Unlock()
 	next := rewrite(before, m.list)
-	if _, err := m.list.Get(r.self); err != nil || m.revision == 0 || m.differs || conflicts > 0 || Same(before, next) {
+	if self, err := m.list.Get(r.self); err != nil || HasVacated(self) || m.revision == 0 || m.differs || conflicts > 0 || Same(before, next) {
 		return nil
 	}
 	if r.file != "" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/ticker"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -103,8 +104,9 @@ func (n *Node) announcesTo(s consensus.Status) []*peers.Peer {
 	return firstPeers(others)
 }
 
-// firstPeers returns the peers that could form a cluster. It reorders its argument.
+// firstPeers returns the peers that could form a cluster. It changes its argument.
 func firstPeers(others []*peers.Peer) []*peers.Peer {
+	others = slices.DeleteFunc(others, peerlist.HasVacated)
 	slices.SortFunc(others, func(a, b *peers.Peer) int { return cmp.Compare(a.PID, b.PID) })
 	return others[:min(len(others), learnerAnnouncements)]
 }

@@ -51,7 +51,7 @@ func (n *Node) place(ctx context.Context, a applicant) peerlist.JoinReply {
 		n.moves.remove(a.name)
 		return n.addToList(p)
 	}
-	if before != nil && n.runsAsListed(ctx, before, a.incarnation) {
+	if before != nil && !peerlist.HasVacated(before) && n.runsAsListed(ctx, before, a.incarnation) {
 		return a.replyToClone(list, before)
 	}
 
@@ -59,7 +59,7 @@ func (n *Node) place(ctx context.Context, a applicant) peerlist.JoinReply {
 	case occupant == nil || !p.patient:
 	case n.runsAsListed(ctx, occupant, 0): // the two share a machine
 		p.KeepPort, p.patient = false, false
-	case a.KeepPort && a.ChoosesPort(before):
+	case a.ChoosesPort(before):
 		return n.placeBesideStopped(p, occupant)
 	case before == nil:
 		n.moves.add(a, occupant.Name)

@@ -71,6 +71,17 @@ func (n *Node) SettleAddress(ctx context.Context, own []netip.Addr, moved func(n
 	})
 }
 
+// ReclaimAddress asks for host in this node's entry while that has a placeholder. It blocks until then,
+// or until ctx ends.
+func (n *Node) ReclaimAddress(ctx context.Context, host string) {
+	n.retryMove(ctx, func() error {
+		if !peerlist.HasVacated(n.agreedEntry()) {
+			return nil
+		}
+		return n.publish(ctx, host, nil)
+	})
+}
+
 // retryMove calls attempt until it succeeds or ctx ends, and logs failures that last.
 func (n *Node) retryMove(ctx context.Context, attempt func() error) {
 	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 3 * time.Second}
@@ -137,7 +148,8 @@ func (n *Node) findAddress(ctx context.Context, listed netip.Addr, own []netip.A
 	}
 
 	var tried []netip.Addr
-	for next := append([]netip.Addr{listed}, own...); len(next) > 0 && len(tried) < maxAddresses; {
+	next := slices.DeleteFunc(append([]netip.Addr{listed}, own...), peerlist.IsPlaceholder)
+	for len(next) > 0 && len(tried) < maxAddresses {
 		call.Advertise = next[0]
 		reply, err := n.askMember(ctx, call, peerlist.JoinRequest{DialBack: true})
 		if err != nil {

@@ -39,6 +39,10 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 	// The seeds lead only to their own port. Another node of this machine may have that, even if it is stopped.
 	neighbor := func(run locate.Run) bool { return run.Dir != d.Former.Dir && run.ClusterID != "" }
 	self.KeepPort = self.Expect > 0 && !slices.ContainsFunc(facts.Runs, neighbor)
+	if self.KeepPort && cfg.NoBootstrap { // discovery has not listened there
+		port, _ := endpoint.SeedPort(cfg.JoinPort, cfg.Contacts) // Start has checked it
+		self.KeepPort = self.IsControlPortFree(ctx, port)
+	}
 
 	list, err := self.Join(ctx, cfg.Contacts, cfg.JoinPort, d.Former)
 	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, false, err

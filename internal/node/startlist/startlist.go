@@ -163,6 +163,7 @@ func (cfg Config) observe(ctx context.Context, d locate.Decision, self *endpoint
 		}
 	}
 
+	self.NoOwnList = d.List == nil
 	d.List, d.Start, d.Fault, d.Searched = agreed, agreed, nil, nil
 	return Lists{Decision: d, Joined: true}, nil
 }

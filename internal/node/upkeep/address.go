@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -30,6 +31,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 		if n.Endpoint.IsMovable() {
 			n.Raft.SettleAddress(ctx, n.Endpoint.OwnAddresses(), moved)
 		}
+		wg.Go(func() { n.reclaimAddress(ctx) })
 		n.Endpoint.FollowName(ctx, ask, moved)
 		n.Endpoint.FollowMachine(ctx, n.Link.Addr().Addr(), ask, moved, doubt)
 	})
@@ -41,6 +43,21 @@ func (n Node) maintainAddress(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// reclaimAddress asks for this node's address whenever its entry has a placeholder, until ctx ends.
+func (n Node) reclaimAddress(ctx context.Context) {
+	for change := range n.List.Watch(ctx) {
+		if self, err := change.Current.Get(n.Endpoint.Self.Name); err != nil || !peerlist.HasVacated(self) {
+			continue
+		}
+
+		host := n.Endpoint.Self.Host()
+		if n.Endpoint.IsMovable() {
+			host = n.Link.Addr().Addr().String()
+		}
+		n.Raft.ReclaimAddress(ctx, host)
 	}
 }
 
