@@ -59,7 +59,8 @@ type Config struct {
 	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
 	// addresses in Join, unless JoinPort is set. If the list has a stopped member at that address,
 	// the node takes the address, and logs how to remove that member. With JoinPort, or with a name
-	// that is listed elsewhere, it waits instead until that entry moves or is removed.
+	// that is listed elsewhere, it waits instead until that entry moves or is removed. For nodes
+	// that share a machine or have a peers file, see "A reused address" in docs/reference/nodes.md.
 	// A name in Join whose first part is the node's name serves as Advertise.
 	//
 	// If enough new nodes find only each other, they form a second cluster. So prefer fixed names
