@@ -48,14 +48,14 @@ func (c Conflict) String() string {
 }
 
 // merge applies the edits that lead from base to edited to the agreed list (S18). An edit applies if the agreed entry still is the
-// one in base, or the edited one already. It returns a new list, sorted by PID, and the edits that do not apply.
+// one in base, apart from a placeholder, or the edited one already. It returns a new list, sorted by PID, and the edits that do not apply.
 func merge(base, edited, agreed *peers.Peers) (*peers.Peers, []Conflict) {
 	before, mine, now := entries(base), entries(edited), entries(agreed)
 	var conflicts []Conflict
 	for _, name := range allNames(before, mine) {
 		switch {
 		case before[name] == mine[name] || now[name] == mine[name]:
-		case now[name] != before[name] && !informational(name):
+		case now[name] != before[name] && !informational(name) && !hasOnlyVacated(base, agreed, name):
 			conflicts = append(conflicts, Conflict{Entry: name, Before: before[name], Edited: mine[name], Agreed: now[name]})
 		case mine[name] == "":
 			delete(now, name)

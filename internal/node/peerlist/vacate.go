@@ -38,3 +38,16 @@ func HasVacated(p *peers.Peer) bool {
 	ip, _ := netip.ParseAddr(p.Host())
 	return IsPlaceholder(ip)
 }
+
+// hasOnlyVacated reports whether a placeholder is all that has changed in an entry. That is nobody's edit.
+func hasOnlyVacated(before, now *peers.Peers, name string) bool {
+	was, _ := before.Get(name)
+	is, _ := now.Get(name)
+	if was == nil || !HasVacated(is) {
+		return false
+	}
+
+	was = was.Clone()
+	was.IPAddr = is.IPAddr
+	return Same(&peers.Peers{Peers: []*peers.Peer{was}}, &peers.Peers{Peers: []*peers.Peer{is}})
+}
