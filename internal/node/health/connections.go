@@ -3,11 +3,13 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
@@ -231,7 +233,11 @@ func (d *diagnosis) ifGone(v view) string {
 func (d *diagnosis) down(all []view) {
 	v := mostSpecific(all)
 	ifGone := d.ifGone(v)
+	listed, _ := netip.ParseAddrPort(v.Control.Address)
 	switch {
+	case peerlist.IsPlaceholder(listed.Addr()):
+		d.add(peerMissing, v.Name, "%s does not answer, and a new node has taken its address", v.Name).
+			remedy("; start it at another one; %s", ifGone)
 	case v.Control.Failure == "key":
 		d.add(keyMismatch, v.Name, "%s at %s has another cluster key than %s", v.Name, v.Control.Address, origins(all)).
 			remedy(": copy the right one with `scp %s %s:%s`, and restart the node there",
