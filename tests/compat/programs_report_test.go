@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // report is what a program has seen. The type of this name in testdata/programs describes the fields.
@@ -35,8 +33,8 @@ func (r report) failure() string {
 	return ""
 }
 
-// heartbeat is the time between two heartbeats of the Raft leader.
-const heartbeat = timeouts.HeartbeatTicks * timeouts.Tick
+// heartbeat is the time between two heartbeats of the Raft leader in the releases.
+const heartbeat = 100 * time.Millisecond
 
 // regressions returns the figures in which now is worse than before, by their names in
 // testdata/README.md, with their values.
