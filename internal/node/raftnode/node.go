@@ -57,7 +57,8 @@ type Config struct {
 	JoinAddrs []string
 	// Advertise is the address that it then asks for, "" for the one from which it connects.
 	Advertise string
-	// NoOwnList means that no file or server states the addresses in this node's list.
+	// NoOwnList means that no file or server states the addresses in this node's list. A file that
+	// a node with Expect writes only records them.
 	NoOwnList bool
 	// BootstrapVoters overrides which voters must be present for the bootstrap (S1).
 	BootstrapVoters []string
