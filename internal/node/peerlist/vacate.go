@@ -39,7 +39,7 @@ func HasVacated(p *peers.Peer) bool {
 	return IsPlaceholder(ip)
 }
 
-// hasOnlyVacated reports whether a placeholder is all that has changed in an entry. That is nobody's edit.
+// hasOnlyVacated reports whether the entry with this name differs between the lists only by a placeholder.
 func hasOnlyVacated(before, now *peers.Peers, name string) bool {
 	was, _ := before.Get(name)
 	is, _ := now.Get(name)

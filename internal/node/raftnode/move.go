@@ -71,7 +71,7 @@ func (n *Node) SettleAddress(ctx context.Context, own []netip.Addr, moved func(n
 	})
 }
 
-// ReclaimAddress asks for host in this node's entry while that has a placeholder. It blocks until then,
+// ReclaimAddress asks for host in place of a placeholder. It blocks until this node's entry has an address,
 // or until ctx ends.
 func (n *Node) ReclaimAddress(ctx context.Context, host string) {
 	n.retryMove(ctx, func() error {
