@@ -88,13 +88,19 @@ type lateShards struct {
 
 const lateShardCount = 12
 
+// runLateShards starts a worker on each node. alpha, which is late in each test, neither plans nor
+// completes the set: a worker that finds a plan when it learns of its own slot is on probation, and
+// others run its shards meanwhile.
 func runLateShards(t *testing.T, c *kithtest.Cluster) *lateShards {
 	s := new(lateShards)
 	var workers sync.WaitGroup
 	t.Cleanup(workers.Wait)
-	for _, n := range slices.Backward(c.Nodes()) {
+	for i, name := range []string{"charlie", "alpha", "bravo"} {
+		n := c.Node(name)
 		set := n.Shards("work", lateShardCount, shard.MinWorkers(3), shard.LoadTimeout(time.Second))
-		s.set = set
+		if name == "alpha" {
+			s.set = set
+		}
 		workers.Go(func() {
 			_ = set.Run(t.Context(), func(ctx context.Context, own *shard.Shard) error {
 				defer s.stops.Add(1)
@@ -106,6 +112,10 @@ func runLateShards(t *testing.T, c *kithtest.Cluster) *lateShards {
 				<-own.Draining()
 				return nil
 			})
+		})
+		c.Await(name+" has joined the set", func() bool {
+			status, _ := set.Status() // it may have no workers
+			return len(status.Workers) > i
 		})
 	}
 	return s
