@@ -15,7 +15,7 @@ type peerConn struct {
 	m      *Messenger
 	conn   ClassConn
 	remote Remote
-	peer   *Peer  // nil for a client that is not a peer
+	peer   *Peer  // nil if the remote was not a peer when it connected
 	serial uint64 // grows with each connection of the messenger
 
 	resumed bool // dialed: the previous connection to the peer broke; set before the first use
@@ -59,12 +59,17 @@ func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
 	return conn
 }
 
+// peerBehind returns the handle of a remote, or nil. One that claims this node's name is not a peer.
+func (m *Messenger) peerBehind(r Remote) *Peer {
+	if r.Name == m.self.Name {
+		return nil
+	}
+	return m.findPeer(r.Name)
+}
+
 // open registers a connection that the engine has opened.
 func (m *Messenger) open(conn Conn, r Remote) *peerConn {
-	var p *Peer
-	if r.Name != m.self.Name { // a remote that claims this node's name is not a peer
-		p = m.findPeer(r.Name)
-	}
+	p := m.peerBehind(r)
 	c := newPeerConn(m, conn, r, p)
 	if m.isShut() {
 		c.Closed(ErrClosed)
@@ -170,8 +175,8 @@ func (c *peerConn) Receive(rawHead, body []byte) {
 		err = ErrTooLarge
 	}
 	if err == nil {
-		if c.peer != nil {
-			c.peer.stats.in.add(len(rawHead) + len(body))
+		if p := c.countedPeer(); p != nil {
+			p.stats.in.add(len(rawHead) + len(body))
 		}
 		err = c.dispatch(h, rawHead, body)
 	}
@@ -269,10 +274,19 @@ func (c *peerConn) sendEncoded(class Class, p Packet) error {
 		return ErrUnreachable
 	}
 	err := c.conn.SendClass(class, p)
-	if err == nil && c.peer != nil {
-		c.peer.stats.out.add(p.Size())
+	if peer := c.countedPeer(); err == nil && peer != nil {
+		peer.stats.out.add(p.Size())
 	}
 	return err
+}
+
+// countedPeer returns the peer in whose statistics this connection counts, or nil. A node can connect
+// before it is listed.
+func (c *peerConn) countedPeer() *Peer {
+	if c.peer != nil {
+		return c.peer
+	}
+	return c.m.peerBehind(c.remote)
 }
 
 // sendWaiting is send that waits while the connection's queue is full. It returns ErrFull when stop is closed.
