@@ -70,7 +70,8 @@ type Config struct {
 	Expect int
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
 	// the ports of the member that it asks or, on the same machine, the next free ones of the list.
-	// For an observer, 0 means ports that the system chooses.
+	// With Expect, the node can take those of a stopped member instead. For an observer, 0 means
+	// ports that the system chooses.
 	JoinPort uint16
 	// Advertise is the IP address or host name at which other nodes reach this one, for NAT, load
 	// balancers and pods. It does not change where the node listens. HOST:PORT also names the
