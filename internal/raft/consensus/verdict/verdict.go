@@ -1,5 +1,11 @@
 // Package verdict decides what the leader thinks of a member (S21). A member is measured against
 // the committed log, which a majority has stored. So load that slows all members counts against none.
+//
+//	verdict  the member
+//	Works    has the entries that were committed 2 to 4 s ago
+//	Lags     lacks some of these entries, but stores or receives entries
+//	Stuck    answers, but loses large packets, or has received no missing entry for 5 s
+//	Silent   has no connection, or has not answered for 1.25 s; longer if it or the cluster is slow
 package verdict
 
 import (
