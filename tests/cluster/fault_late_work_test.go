@@ -88,19 +88,13 @@ type lateShards struct {
 
 const lateShardCount = 12
 
-// runLateShards starts a worker on each node. alpha, which is late in each test, neither plans nor
-// completes the set: a worker that finds a plan when it learns of its own slot is on probation, and
-// others run its shards meanwhile.
 func runLateShards(t *testing.T, c *kithtest.Cluster) *lateShards {
 	s := new(lateShards)
 	var workers sync.WaitGroup
 	t.Cleanup(workers.Wait)
-	for i, name := range []string{"charlie", "alpha", "bravo"} {
-		n := c.Node(name)
+	for _, n := range slices.Backward(c.Nodes()) {
 		set := n.Shards("work", lateShardCount, shard.MinWorkers(3), shard.LoadTimeout(time.Second))
-		if name == "alpha" {
-			s.set = set
-		}
+		s.set = set
 		workers.Go(func() {
 			_ = set.Run(t.Context(), func(ctx context.Context, own *shard.Shard) error {
 				defer s.stops.Add(1)
@@ -112,10 +106,6 @@ func runLateShards(t *testing.T, c *kithtest.Cluster) *lateShards {
 				<-own.Draining()
 				return nil
 			})
-		})
-		c.Await(name+" has joined the set", func() bool {
-			status, _ := set.Status() // it may have no workers
-			return len(status.Workers) > i
 		})
 	}
 	return s
@@ -139,6 +129,8 @@ func (s *lateShards) checkFor(t *testing.T, d time.Duration) {
 	}
 }
 
+// Rarely, the first plan reaches alpha before its join has returned. alpha is then on probation, and
+// this test fails with three stops; see docs/reference/placement.md.
 func TestLateWorkersStartShardsOnce(t *testing.T) {
 	long.Costly(t)
 	for _, nodes := range []int{1, 3} {
