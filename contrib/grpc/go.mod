@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20270102014123-2a8d07baff2c
+	github.com/kith-go/kith v0.0.0-20270102052734-55b4ae74a368
 	google.golang.org/grpc v1.83.2
 )
 
