@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith"
@@ -33,13 +34,17 @@ type badRelease struct {
 	good      []string          // the other nodes
 	maxShards int               // of each worker; the good ones have room for all
 
+	// doomed has, by shard, the token of the last owner that fails after Handle. It looks sound until
+	// then, which can be after the rollback.
+	doomed []atomic.Uint64
+
 	// The workers restart when these end. Those that fail recover without a restart.
 	before, during   context.Context
 	deploy, rollBack context.CancelFunc
 }
 
 func newBadRelease(ctx context.Context, chance *rand.Rand, names []string, count int) *badRelease {
-	r := &badRelease{defects: make(map[string]defect), maxShards: count}
+	r := &badRelease{defects: make(map[string]defect), maxShards: count, doomed: make([]atomic.Uint64, count)}
 	r.before, r.deploy = context.WithCancel(ctx)
 	r.during, r.rollBack = context.WithCancel(ctx)
 
@@ -84,6 +89,7 @@ func (s *shardService) misbehave(ctx context.Context, node string, owned *shard.
 	switch r.defects[node] {
 	case failsAtOnce:
 	case failsLater:
+		r.doomed[owned.Index()].Store(owned.Token())
 		owned.Handle(func(context.Context, transport.Message) (transport.Message, error) {
 			return transport.Message{}, transport.ErrNoHandler
 		})

@@ -211,7 +211,11 @@ func (d *duties) lost(may tolerance) (miss, error) {
 			return "", fmt.Errorf("the set %s", before.Name)
 		}
 		if lost := may.lostShards(d.node.Name(), before, sets[i]); len(lost) > 0 {
-			return may.causeOfMove(d.node.Name(), before, sets[i]), fmt.Errorf("the shards %v of %s", lost, before.Name)
+			cause, err := may.causeOfMove(d.node.Name(), before, sets[i]), fmt.Errorf("the shards %v of %s", lost, before.Name)
+			if cause == "" {
+				err = fmt.Errorf("%w\nbefore: %+v\nnow: %+v", err, before, sets[i])
+			}
+			return cause, err
 		}
 	}
 	return "", nil

@@ -297,7 +297,7 @@ func (s *shardService) awaitSlowBalance(workers int, prefix string, move time.Du
 	unbalanced := func(w shard.Worker) bool { return w.Owned < s.count/workers || w.Owned > (s.count+workers-1)/workers }
 	unsettled := func(i shard.Info) bool {
 		recovers := i.Failed > 0 && i.Age < 6*time.Second // a plan that moves it may be on its way
-		return i.Owner != i.Planned || i.Successor == "" || recovers
+		return i.Owner != i.Planned || i.Successor == "" || recovers || i.Token == s.release.doomed[i.Index].Load()
 	}
 
 	set := s.set(s.c.Nodes()[0])
