@@ -100,6 +100,11 @@ func (r *report) handle(e event) (isLong bool) {
 		return false
 	}
 
+	// test2json can attribute a crash to the last test that has ended, also if that has passed.
+	if e.Test != "" && e.Action != "fail" && findPanic(lines) != "" {
+		pkg := test{pkg: e.Package}
+		r.output[pkg] = append(r.output[pkg], lines...)
+	}
 	delete(r.output, t)
 	return isLong
 }

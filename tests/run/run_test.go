@@ -171,6 +171,14 @@ func TestHangIsShownWithGoroutines(t *testing.T) {
 	}
 }
 
+func TestHangIsShownAfterAnotherTestHasPassed(t *testing.T) {
+	long.Test(t)
+	t.Setenv("SAMPLE_HANG", "1")
+	t.Setenv("GOMAXPROCS", "2") // for two parallel tests
+	output := expectFailure(t, 3*time.Second, "TestStuckBesideAnother")
+	expectTexts(t, output, "/stuck has not ended", "fatal error: no test has started or ended", "sample.TestStuckBesideAnother.func1(")
+}
+
 func TestProgressOfRealOutput(t *testing.T) {
 	for _, verbose := range []string{"-test.v=test2json", "-test.v"} {
 		var marks []string

@@ -40,3 +40,20 @@ func TestHang(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
+
+func TestStuckBesideAnother(t *testing.T) {
+	if os.Getenv("SAMPLE_HANG") == "" {
+		return
+	}
+
+	stuck := make(chan struct{})
+	t.Run("stuck", func(t *testing.T) {
+		t.Parallel()
+		close(stuck)
+		time.Sleep(time.Hour)
+	})
+	t.Run("passes", func(t *testing.T) {
+		t.Parallel()
+		<-stuck
+	})
+}
