@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,7 +95,7 @@ type lateRun struct {
 // shard has had two owners.
 func (r *lateRun) startWorkers() (stop func()) {
 	const count = 12
-	s := &shardService{t: r.t, c: r.c, count: count, release: &badRelease{maxShards: count}, stopped: make(map[*kith.Node]bool)}
+	s := &shardService{t: r.t, c: r.c, count: count, release: &badRelease{maxShards: count, doomed: make([]atomic.Uint64, count)}, stopped: make(map[*kith.Node]bool)}
 	r.shards = s
 
 	var wg sync.WaitGroup
