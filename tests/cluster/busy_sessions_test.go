@@ -116,7 +116,7 @@ func TestLargeStepCostsOneSession(t *testing.T) {
 
 // The holder leads, so its successor knows only the TTL in the log.
 func TestStretchedHolderStopsFirst(t *testing.T) {
-	long.Costly(t)
+	long.Test(t)
 	for calm := 20 * time.Second; calm <= 2*time.Minute; calm += 25 * time.Second {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 			sim.AwaitReady(t, c)

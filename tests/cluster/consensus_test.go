@@ -118,7 +118,7 @@ func TestLeaderKilled(t *testing.T) {
 
 // Acknowledged writes survive a power loss on all nodes at once.
 func TestPowerLossOnAllNodes(t *testing.T) {
-	long.Costly(t)
+	long.Test(t)
 	for seed := range uint64(5) {
 		kithtest.Virtual(t, 3, kithtest.Options{Seed: seed}, func(t *testing.T, c *kithtest.Cluster) {
 			sim.AwaitReady(t, c)
@@ -182,7 +182,7 @@ func TestWithoutQuorum(t *testing.T) {
 
 // A leader that is cut off returns no stale reads while the others elect a successor and write.
 func TestNoStaleReadsFromDeposedLeader(t *testing.T) {
-	long.Costly(t)
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond, Jitter: time.Millisecond}}, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
 		var answered atomic.Int64

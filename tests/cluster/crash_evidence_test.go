@@ -36,7 +36,7 @@ var networkFaults = []struct {
 // A holder behind a rejecting firewall or a dead proxy stops before the next one starts. Afterwards
 // its crash is detected at once again (S12).
 func TestRefusalIsNoCrash(t *testing.T) {
-	long.Costly(t)
+	long.Test(t)
 	for _, fault := range networkFaults {
 		for _, role := range holderRoles {
 			t.Run(fault.name+"/"+role, func(t *testing.T) {

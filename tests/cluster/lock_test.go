@@ -136,7 +136,7 @@ func handOver(t *testing.T, from, to *kith.Node, fault func()) (took time.Durati
 // A silent node keeps its lock until its TTL has passed. Its context ends before that, and its writes with IfHeld
 // fail afterwards (S11).
 func TestSilentNodeKeepsLockUntilTTL(t *testing.T) {
-	long.Costly(t)
+	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
 	for name, fault := range map[string]func(c *kithtest.Cluster, holder string, others []*kith.Node){
 		"paused":  func(c *kithtest.Cluster, holder string, _ []*kith.Node) { c.Pause(holder) },

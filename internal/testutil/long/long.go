@@ -29,7 +29,8 @@ func Test(t testing.TB) {
 const BriefVariable = "BRIEF_TESTS"
 
 // Costly is like [Test], and also skips t in CI, which has a budget; the release check runs it. Call
-// it instead of Test in a test that computes for more than about three seconds.
+// it instead of Test in a test that computes for more than about three seconds, unless
+// internal/mutation relies on the test to catch a safety bug.
 func Costly(t testing.TB) {
 	t.Helper()
 	Test(t)
