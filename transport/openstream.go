@@ -49,11 +49,11 @@ func (p *Peer) OpenStream(ctx context.Context, subject string, opts ...CallOptio
 }
 
 // openStream opens a stream along this connection and waits for the peer to accept it.
-func (c *peerConn) openStream(ctx context.Context, request Message) (s *Stream, sent bool, err error) {
+func (c *peerConn) openStream(ctx context.Context, request Message) (_ *Stream, sent bool, _ error) {
 	if ctx.Err() != nil {
 		return nil, false, canceled(ctx, outcome.NotDone)
 	}
-	s = newStream(c, c.m.lastID.Add(1), request)
+	s := newStream(c, c.m.lastID.Add(1), request)
 	if err := s.register(); err != nil {
 		return nil, false, notSent(err)
 	}
