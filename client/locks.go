@@ -107,6 +107,10 @@ func (m Member) Position() int { return int(m.position.Load()) }
 // Lock waits until the session holds the lock, first come, first served. It blocks until ctx or the
 // session ends, and then leaves nothing in the queue. If the agent cannot be reached, or is silent
 // or stale, it continues with another of the client's addresses, at the end of the queue.
+//
+// After an error, the session gives up the slot in the background. A proxy in front of the agent must
+// pass hang-ups on. If it does not, and delays the request by more than a second, the slot can stay
+// until the session ends.
 func (s *Session) Lock(ctx context.Context, name string, o LockOptions) (Held, error) {
 	return s.lock(ctx, name, o, false)
 }
@@ -173,22 +177,35 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 
 		header, err := s.await(waitCtx, r)
 		if err == nil {
-			return s.newSlot(ctx, r, header)
+			h, err := s.newSlot(ctx, r, header)
+			if err != nil {
+				s.takeBack(r, attempt)
+			}
+			return h, err
 		}
 
 		again := otherAgentMayHelp(err)
-		_, replied := errors.AsType[*ReplyError](err)
-		if replied && again || outcome.Of(err) == outcome.Unknown {
+		reply, replied := errors.AsType[*ReplyError](err)
+		isLost := replied && again || outcome.Of(err) == outcome.Unknown
+		if isLost {
 			lost = append(lost, attempt)
 		}
 		if refusals++; !replied || errors.Is(err, ErrClosed) {
 			refusals = 0
 		}
 		if again && refusals < len(s.c.agents) && backoff.Sleep(waitCtx) {
+			if isLost {
+				s.takeBackLater(r, attempt)
+			}
 			continue
 		}
 
-		s.takeBack(r, lost)
+		if replied && reply.Code == http.StatusRequestTimeout {
+			s.takeBackLater(r, attempt)
+		}
+		for _, attempt := range lost {
+			s.takeBack(r, attempt)
+		}
 		if waitCtx.Err() != nil {
 			err = &outcome.Error{Op: r.op, Name: r.name, Err: context.Cause(waitCtx)}
 		}
@@ -241,23 +258,14 @@ func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*
 	return h, nil
 }
 
-// takeBack gives up the slots that attempts may have taken, in the background.
-func (s *Session) takeBack(r request, attempts []string) {
-	for _, attempt := range attempts {
-		s.spawn(func() {
-			s.leaveInBackground(request{
-				op:    "leave",
-				name:  r.name,
-				path:  r.path,
-				query: url.Values{"attempt": {attempt}},
-			})
-		})
-	}
-}
-
-// leaveInBackground gives up a slot. It tries until an agent confirms that, or the session ends.
-func (s *Session) leaveInBackground(r request) {
-	for !isGone(s.leave(s.ctx, r)) && wakeup.Sleep(s.ctx, 200*time.Millisecond) {
+// leaveInBackground gives up a slot. It tries until an agent confirms that or finds the request
+// invalid, or the session ends. It returns the last result.
+func (s *Session) leaveInBackground(r request) error {
+	for {
+		err := s.leave(s.ctx, r)
+		if isGone(err) || errors.Is(err, kv.ErrInvalid) || !wakeup.Sleep(s.ctx, 200*time.Millisecond) {
+			return err
+		}
 	}
 }
 

@@ -99,6 +99,7 @@ type Session struct {
 	shared       bool          // the caller has chosen the ID, so other programs may use it
 	firstAttempt uint64        // the number of the first attempt to take a slot
 	attempts     atomic.Uint64 // the number of the last one
+	lateLeaves   chan struct{} // has an element for each request of leaveLater in progress
 
 	wg    sync.WaitGroup
 	mu    sync.Mutex           // guards the fields below, and calls of wg.Go
@@ -131,7 +132,7 @@ func (o SessionOptions) check() (onRenewed func(time.Duration), err error) {
 
 // Session opens a session, or continues the one that a client with this ID has. It blocks until the
 // change is committed or ctx ends. The session has the values of ctx, and lasts until Close or
-// until it is lost.
+// until it is lost. After an error with an unknown outcome, an empty session may last for its TTL.
 func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error) {
 	shared := o.ID != ""
 	o.ID = cmp.Or(o.ID, rand.Text())
@@ -143,12 +144,13 @@ func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error
 	}
 
 	s := &Session{
-		c:         c.As(o.ID),
-		ttl:       o.TTL,
-		grace:     o.Grace,
-		onRenewed: onRenewed,
-		shared:    shared,
-		slots:     make(map[uint64]*heldSlot),
+		c:          c.As(o.ID),
+		ttl:        o.TTL,
+		grace:      o.Grace,
+		onRenewed:  onRenewed,
+		shared:     shared,
+		slots:      make(map[uint64]*heldSlot),
+		lateLeaves: make(chan struct{}, maxReleases),
 	}
 	s.renewed.Store(new(make(chan struct{})))
 	// Another program may use the same session, and must not use the same numbers.

@@ -205,8 +205,8 @@ func (s *Shard) finish() {
 	s.journal.Close()
 }
 
-// maxReleases is how many shards a worker releases at a time. Each release needs a connection, and
-// thousands of new ones would delay the renewals of the session.
+// maxReleases is how many shards or slots are released at a time. Each release needs a connection,
+// and thousands of new ones would delay the renewals of the session.
 const maxReleases = 16
 
 // closeShardsTimeout bounds the attempt to end the session of a worker.
