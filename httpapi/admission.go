@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/usage"
 )
@@ -22,8 +23,15 @@ const slowUpload = 250 * time.Millisecond
 
 // serveClient serves a request within the share of its client, and counts it.
 func (h *Handler) serveClient(rt route, w http.ResponseWriter, r *http.Request) error {
+	// The end of this context returns the request's budgets. That of the caller may never end.
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	if mutation.Bug(mutation.KeepBudgets) {
+		ctx = r.Context()
+	}
+
 	name, share := clientOf(r)
-	r = r.WithContext(fair.WithClient(r.Context(), share))
+	r = r.WithContext(fair.WithClient(ctx, share))
 	defer func() { h.meter.Clients.Add(name, bytesOf(w, r)) }()
 
 	if httpwire.IsKeyRequest(r.Method, r.URL.Path) {

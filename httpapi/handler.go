@@ -89,6 +89,10 @@ type Options struct {
 
 // Handler serves the API of one node. It is safe for concurrent use, and starts no goroutine that
 // outlives the request.
+//
+// It learns from a request's context that the client has hung up. Behind middleware that hides this,
+// such as [context.WithoutCancel], a stream lasts until a heartbeat fails, and a wait for a change
+// until that change or its timeout.
 type Handler struct {
 	node   Node
 	auth   authorizer
