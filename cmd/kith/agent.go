@@ -217,18 +217,16 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	defer services.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	ctx, waitForSockets := o.sockets.serve(ctx, node, log)
 	if gateway != nil {
 		services.Go(func() { _ = gateway.Serve(ctx, node) }) // its error is that of the node
 	}
 	if o.quota != 0 {
-		running := ctx
-		services.Go(func() { applyQuota(running, node, o.quota) })
+		services.Go(func() { applyQuota(ctx, node, o.quota) })
 	}
 	if o.tieBreaker {
-		running := ctx
-		services.Go(func() { runTieBreaker(running, node) })
+		services.Go(func() { runTieBreaker(ctx, node) })
 	}
-	ctx, waitForSockets := o.sockets.serve(ctx, node, log)
 	err = a.serveNode(ctx, node, &services, o)
 	return errors.Join(err, waitForSockets())
 }

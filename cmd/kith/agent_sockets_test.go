@@ -43,7 +43,8 @@ func TestAgentWithSockets(t *testing.T) {
 		t.Error("the agent has left its socket")
 	}
 
-	p := launch(t, t.TempDir(), "agent", "--http", "127.0.0.1:0", "--name", "solo", "--socket-dir", "/dev/null")
+	// The failure also ends the agent's other services.
+	p := launch(t, t.TempDir(), "agent", "--http", "127.0.0.1:0", "--name", "solo", "--socket-dir", "/dev/null", "--tie-breaker")
 	if code := p.wait(t); code != exitFailed || !strings.Contains(p.err.String(), "kith: --socket-dir: ") {
 		t.Errorf("without a directory: code %d, %s", code, p.err)
 	}

@@ -68,7 +68,9 @@ func (a *app) loadPeers(ctx context.Context, path string) (*peers.Peers, error) 
 }
 
 // readInput reads standard input until ctx is done. If there is more than limit, it returns one byte more than that.
-func (a *app) readInput(ctx context.Context, limit int64) (text []byte, err error) {
+func (a *app) readInput(ctx context.Context, limit int64) ([]byte, error) {
+	var text []byte
+	var err error
 	read := make(chan struct{})
 	go func() { // abandoned when ctx ends first: then the process ends, too
 		defer close(read)
