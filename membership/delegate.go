@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -38,8 +39,10 @@ func (g *Gossip) checkSize(tags map[string]string) error {
 
 func (g *Gossip) encodeMeta() []byte { return g.metaWith(g.tags.get(), g.leaving.Load()) }
 
+// metaWith returns the encoded meta. If that is too large, it has only the first two numbers of the
+// version, so that an upgrade takes no room from the tags.
 func (g *Gossip) metaWith(tags map[string]string, leaving bool) []byte {
-	text, _ := json.Marshal(meta{
+	m := meta{
 		Incarnation: g.self.Incarnation,
 		PID:         g.self.PID,
 		MessagePort: g.self.MessagePort,
@@ -49,7 +52,13 @@ func (g *Gossip) metaWith(tags map[string]string, leaving bool) []byte {
 		Observer:    g.self.Observer,
 		Feature:     g.self.Feature,
 		Zone:        g.self.Zone,
-	}) // cannot fail
+	}
+	text, _ := json.Marshal(m) // cannot fail
+
+	if parts := strings.Split(m.Version, "."); len(text) > memberlist.MetaMaxSize && len(parts) > 2 {
+		m.Version = parts[0] + "." + parts[1]
+		text, _ = json.Marshal(m)
+	}
 	return text
 }
 

@@ -274,3 +274,21 @@ func TestMetaFits(t *testing.T) {
 		t.Errorf("the member is %+v", m)
 	}
 }
+
+// TestLongVersionLeavesRoomForTags: tags and a zone that fit beside a short version fit beside any.
+func TestLongVersionLeavesRoomForTags(t *testing.T) {
+	self := Self{PID: 1, Incarnation: 1, Version: "0.9.0", Zone: strings.Repeat("z", 63)}
+	former := startAlone(t, self)
+
+	self.Tags = map[string]string{"k": strings.Repeat("v", MaxTags)}
+	for !strings.Contains(string(former.metaWith(self.Tags, true)), self.Version) {
+		self.Tags["k"] = self.Tags["k"][1:]
+	}
+
+	for version, want := range map[string]string{"0.10.0-dev": "0.10.0-dev", "0.10.0-rc.1+modified": "0.10"} {
+		self.Version = version
+		if m := startAlone(t, self).Members()[0]; !maps.Equal(m.Tags, self.Tags) || m.Version != want {
+			t.Errorf("with the version %s, the member is %+v", version, m)
+		}
+	}
+}

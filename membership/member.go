@@ -53,7 +53,8 @@ type Member struct {
 	Since  time.Time
 	// Incarnation changes with every start of the member.
 	Incarnation Incarnation
-	// Version is the release of kith that the member runs, "" if unknown.
+	// Version is the release of kith that the member runs, "" if unknown. It has only its first two
+	// numbers if the tags and the zone leave no more room.
 	Version string
 	// Tags are the member's own labels; nil when it has none.
 	Tags map[string]string
