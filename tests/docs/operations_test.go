@@ -212,6 +212,7 @@ func (m *machine) restore(output string) string {
 // masked removes from a text what differs between two runs.
 func masked(text string) string {
 	text = strings.ReplaceAll(text, "voter, leader", "voter")
+	text = strings.ReplaceAll(text, "-dev", "") // of the version
 	text = regexp.MustCompile(`[0-9a-f]{32}`).ReplaceAllString(text, "ID")
 	text = regexp.MustCompile(`([0-9][0-9.TZ:-]*( ?(µs|ms|[smhB]|[KMG]iB))*)+`).ReplaceAllString(text, "N")
 	return strings.Join(strings.Fields(text), " ")

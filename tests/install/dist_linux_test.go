@@ -38,6 +38,11 @@ func TestDist(t *testing.T) {
 	t.Run("image", func(t *testing.T) { testImage(t, oneFile(t, dist, "kith_*_oci.tar")) })
 
 	deb := oneFile(t, dist, "kith_*.deb")
+	if release, isDev := strings.CutSuffix(kith.Version, "-dev"); isDev {
+		sh := newShell(t, dist)
+		sh.run("dpkg", "--compare-versions", strings.TrimSpace(sh.run("dpkg-deb", "--field", deb, "Version")), "lt", release)
+	}
+
 	for name, test := range map[string]func(*testing.T, string){
 		"package": testPackage,
 		"lintian": testLintian,
