@@ -24,7 +24,7 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-simulations test-race test-demo test-previous test-newest test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
 	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -90,7 +90,14 @@ test-all: tools hosts-tools ## run all tests of all modules
 # With "make test-race mixed", this has all that BRIEF=1 leaves out.
 .PHONY: test-simulations
 test-simulations: tools ## run all directed tests of clusters in virtual time
-	$(RUN) all ./tests/cluster ./tests/faults ./shard ./cron
+	$(RUN) all ./tests/cluster ./tests/faults ./tests/impatient ./shard ./cron
+
+# Callers give up all kinds of calls on real sockets, with the race detector, while nodes restart.
+.PHONY: test-impatient
+test-impatient: MINUTES = 10
+test-impatient: tools ## give up calls while nodes restart; MINUTES=10
+	CGO_ENABLED=1 $(GO) test -v -count=1 -vet=off -race -trimpath=false -timeout $$(($(MINUTES) + 20))m ./tests/impatient \
+		-run '^TestRealSockets$$' -restarts -for $(MINUTES)m
 
 # The long tests of the root module with the race detector, except the simulations.
 .PHONY: test-race
@@ -273,7 +280,7 @@ faults-twice:
 	$(REPEAT) -twice memory:1 faults:11-12 shards:11-12 requests:3 stops:5 forward:5 late:5 containment:9 operator:9-12
 faults-once:
 	$(REPEAT) faults:9-10 faults:13-$(LAST_SEED) shards:9-10 shards:13-18 requests:4-6 stops:6-20 forward:6-15 \
-		late:6-15 containment:10-$(LAST_SEED) operator:13-30
+		late:6-15 containment:10-$(LAST_SEED) operator:13-30 expect:5-34
 faults-race:
 	@mkdir -p bin
 	$(GO) run -exec "env CGO_ENABLED=1" ./tests/run -hang $(HANG) in . $(KEEP) -timeout 55m ./tests/faults -race -trimpath=false \
