@@ -2,6 +2,8 @@ package mutation
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -125,12 +127,34 @@ func TestEachBugIsCaught(t *testing.T) {
 			if !slices.Equal(c.args, untilCaught) {
 				args = append(args, "-test.timeout=90s")
 			}
-			out, err := execute(t, dir, binaries[c.pkg], c.bug, args)
-			if err == nil || strings.Contains(out, "flag provided but not defined") {
-				t.Errorf("%s does not fail\n%s", c.run, tail(out))
+			if err := checkCaught(t, dir, binaries[c.pkg], c.bug, args); err != nil {
+				t.Errorf("%s: %v", c.run, err)
 			}
 		})
 	}
+}
+
+var (
+	errNotCaught = errors.New("the test does not fail with the bug")
+	errControl   = errors.New("the test times out with the bug, but also fails without it")
+)
+
+// checkCaught runs a test with the bug, and returns nil if it fails. A slow machine can also cause a
+// time-out, so that counts only if a control run without the bug passes within the same limit.
+func checkCaught(t *testing.T, dir, binary string, bug Kind, args []string) error {
+	t.Helper()
+	out, err := execute(t, dir, binary, bug, args)
+	if err == nil || strings.Contains(out, "flag provided but not defined") {
+		return fmt.Errorf("%w\n%s", errNotCaught, tail(out))
+	}
+
+	if strings.Contains(out, "panic: test timed out") {
+		t.Log("timed out with the bug; starting a control run")
+		if out, err := execute(t, dir, binary, "", args); err != nil {
+			return fmt.Errorf("%w: %w\n%s", errControl, err, tail(out))
+		}
+	}
+	return nil
 }
 
 func build(t *testing.T, root, pkg string) string {
