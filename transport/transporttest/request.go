@@ -138,23 +138,36 @@ var requests = []test{
 	}},
 	{"TimedOut", func(c *cluster) {
 		n := c.start("alpha", "bravo")
-		h := newBlocker()
-		c.handle(n[1], "hold", h.handle)
-		ctx, cancel := context.WithTimeout(c.Context(), 100*time.Millisecond)
-		defer cancel()
-		_, err := n[0].Request(ctx, "bravo", "hold", nil)
-		if !errors.Is(err, transport.ErrTimedOut) || !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, outcome.ErrUnknown) {
-			c.Errorf("got %v", err)
+
+		// A handler does not start after its deadline, so a slow machine needs a longer time-out.
+		// Each attempt has its own handler, which may still start after the caller has returned.
+		for timeout := 100 * time.Millisecond; timeout < patience; timeout *= 2 {
+			h, subject := newBlocker(), fmt.Sprintf("hold-%d", timeout)
+			c.handle(n[1], subject, h.handle)
+			ctx, cancel := context.WithTimeout(c.Context(), timeout)
+			c.Cleanup(cancel)
+
+			_, err := n[0].Request(ctx, "bravo", subject, nil)
+			if !errors.Is(err, transport.ErrTimedOut) || !errors.Is(err, context.DeadlineExceeded) {
+				c.Fatalf("got %v", err)
+			}
+			if len(h.started) == 0 {
+				continue
+			}
+
+			if !errors.Is(err, outcome.ErrUnknown) {
+				c.Errorf("after the handler has started: %v", err)
+			}
+			c.eventually("the handler's context ends", func() bool { return len(h.ended) > 0 })
+
+			<-ctx.Done() // the handler's context may have ended before
+			_, err = n[0].Request(ctx, "bravo", subject, nil)
+			if !errors.Is(err, transport.ErrTimedOut) || outcome.Of(err) != outcome.NotDone {
+				c.Errorf("with a context that has ended: %v", err)
+			}
+			return
 		}
-		<-h.started
-		if err := <-h.ended; err == nil {
-			c.Error("the handler's context did not end")
-		}
-		<-ctx.Done() // the handler's context may have ended before
-		_, err = n[0].Request(ctx, "bravo", "hold", nil)
-		if !errors.Is(err, transport.ErrTimedOut) || outcome.Of(err) != outcome.NotDone {
-			c.Errorf("with a context that has ended: %v", err)
-		}
+		c.Error("no handler started before its deadline")
 	}},
 	{"CancelReachesHandler", func(c *cluster) {
 		n := c.start("alpha", "bravo")

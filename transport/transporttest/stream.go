@@ -113,19 +113,30 @@ var streams = []test{
 		alpha, bravo := c.run("alpha", small), c.run("bravo", small)
 		c.awaitConnected()
 		read := make(chan struct{})
-		c.serve(bravo, "slow", func(_ context.Context, s *transport.Stream) error {
-			<-read
+		c.serve(bravo, "slow", func(ctx context.Context, s *transport.Stream) error {
+			select {
+			case <-read:
+			case <-ctx.Done():
+			}
 			_, err := io.Copy(io.Discard, s)
 			return err
 		})
 		s := c.open(alpha, "bravo", "slow")
-		if err := s.SetWriteDeadline(time.Now().Add(200 * time.Millisecond)); err != nil {
-			c.Fatal(err)
-		}
-		written, err := s.Write(make([]byte, 1<<20))
-		if !errors.Is(err, os.ErrDeadlineExceeded) || written != 100_000 {
-			c.Errorf("wrote %d without a reader, %v", written, err)
-		}
+
+		// On a slow machine, a deadline can pass before the window is full.
+		written := 0
+		c.eventually("the window is full", func() bool {
+			if err := s.SetWriteDeadline(time.Now().Add(200 * time.Millisecond)); err != nil {
+				c.Fatal(err)
+			}
+			n, err := s.Write(make([]byte, 1<<20))
+			written += n
+			if !errors.Is(err, os.ErrDeadlineExceeded) || written > small.Limits.StreamWindow {
+				c.Fatalf("wrote %d without a reader, %v", written, err)
+			}
+			return written == small.Limits.StreamWindow
+		})
+
 		close(read)
 		_ = s.SetWriteDeadline(time.Time{})
 		if n, err := s.Write(make([]byte, 1<<20)); err != nil || n != 1<<20 {
