@@ -72,16 +72,34 @@ func (s *service) awaitQuarantine(witness *kith.Node, want ...int) shard.Status 
 
 func TestShardThatKillsIsQuarantined(t *testing.T) {
 	long.Costly(t)
+
+	// A shard that kills while it loads also kills its successor, before a plan makes that worker
+	// the owner. This death does not count against the shard (plan.shardsLostWith). It can even
+	// count as a random death, from which the shard must then stand out (rules.standsOut).
+	const (
+		// The shard has successors until it is a suspect: for at most rules.loneDeaths owners.
+		successors = 5
+		// With these as the control group, chance explains a mean of up to 5+√5 deaths. It takes
+		// 22 after the first one to fall below rules.maxChance.
+		owners = 1 + 22
+		// The rules ignore the loss of all three workers of a plan. This allows for one such loss.
+		ignored = 3
+		// Trials follow pauses of 15 s, 1 min and 4 min. awaitQuarantine ends before the next one.
+		trials = 3
+
+		withSuccessors = successors + owners + trials
+	)
+
 	for name, c := range map[string]struct {
 		workers, count int
 		killers        []int
 		after          time.Duration // Handle; 0 for while it loads
 		deaths         int64         // at most
 	}{
-		"at once":         {3, 24, []int{5}, 0, 20},
+		"at once":         {3, 24, []int{5}, 0, withSuccessors + ignored},
 		"later":           {3, 24, []int{5}, 15 * time.Second, 20},
 		"two of them":     {3, 24, []int{5, 18}, time.Second, 45},
-		"both workers":    {2, 8, []int{5}, 0, 30},
+		"both workers":    {2, 8, []int{5}, 0, withSuccessors},
 		"the only worker": {1, 8, []int{5}, time.Second, 12},
 	} {
 		t.Run(name, func(t *testing.T) {
