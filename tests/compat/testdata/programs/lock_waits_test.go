@@ -1,0 +1,132 @@
+package programs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/httpapi"
+)
+
+// Many workers of one session poll a held lock. Each wait that times out must stay cheap.
+func TestClientPollsHeldLock(t *testing.T) {
+	run(t, func(p *program) {
+		session := p.remoteSession("bravo")
+		defer session.Close(p.t.Context())
+
+		p.hold("alpha")
+		for range 8 {
+			p.burst(200, 500*time.Millisecond, timeOut(session))
+		}
+		time.Sleep(3 * time.Second) // Close would end the session's work in the background
+	})
+}
+
+// A worker cancels its wait, and retries at once under the same name. Taking back the first attempt
+// must not cost the second one its lock.
+func TestClientRetriesCanceledLock(t *testing.T) {
+	run(t, func(p *program) {
+		ctx := p.t.Context()
+		session := p.remoteSession("bravo")
+		defer session.Close(ctx)
+
+		for range 5 {
+			other, err := p.Node("alpha").Lock("job").Acquire(ctx)
+			p.must(err)
+			p.check(cancelLock(ctx, session))
+
+			var held client.Held
+			p.takeover(func() { p.must(other.Release(ctx)) }, func(ctx context.Context) (err error) {
+				held, err = session.Lock(ctx, "job", asWorker)
+				return err
+			})
+			if held == (client.Held{}) {
+				return
+			}
+
+			time.Sleep(3 * time.Second)
+			p.check(context.Cause(held.Context()))
+			p.check(held.Release(ctx))
+		}
+	})
+}
+
+// Many waits time out at once, one is canceled, and the program ends. Close must not wait for the
+// requests that take them back.
+func TestClientClosesAfterFailedWaits(t *testing.T) {
+	run(t, func(p *program) {
+		ctx := p.t.Context()
+		session := p.remoteSession("bravo")
+		held, err := p.Node("alpha").Lock("job").Acquire(ctx)
+		p.must(err)
+
+		p.burst(100, time.Second, timeOut(session))
+		p.check(cancelLock(ctx, session))
+		p.takeover(func() {
+			p.must(session.Close(ctx))
+			p.must(held.Release(ctx))
+		}, p.standBy)
+	})
+}
+
+var asWorker = client.LockOptions{Name: "worker"}
+
+// timeOut returns a wait for the lock "job" that must end at its deadline.
+func timeOut(session *client.Session) operation {
+	return func(ctx context.Context, _ int) error {
+		_, err := session.Lock(ctx, "job", asWorker)
+		return wantError(err, context.DeadlineExceeded)
+	}
+}
+
+// cancelLock waits for the lock "job", and cancels the wait after a moment.
+func cancelLock(ctx context.Context, session *client.Session) error {
+	ctx, cancel := context.WithCancel(ctx)
+	time.AfterFunc(100*time.Millisecond, cancel)
+
+	_, err := session.Lock(ctx, "job", asWorker)
+	return wantError(err, context.Canceled)
+}
+
+func wantError(got, want error) error {
+	if !errors.Is(got, want) {
+		return fmt.Errorf("got error %v, want %v", got, want)
+	}
+	return nil
+}
+
+// remoteSession opens a session through a node's HTTP API. Unlike program.client, it uses the virtual
+// network, so a canceled request gets no reply, streams work, and requests count as bytes sent.
+func (p *program) remoteSession(name string) *client.Session {
+	const token = "the-token-of-all-programs"
+	agent := p.Network().Host(p.Node(name).Status().ControlAddr.Addr())
+	address := netip.AddrPortFrom(agent.Addr(), 8080).String()
+	listener, err := agent.Listen(p.t.Context(), address)
+	p.must(err)
+
+	handler := httpapi.New(p.Node(name), httpapi.Options{Token: token})
+	served := make(chan error, 1)
+	go func() { served <- httpapi.Serve(p.t.Context(), listener, handler) }()
+	p.t.Cleanup(func() { p.must(<-served) })
+
+	host := p.Network().Host(netip.MustParseAddr("192.0.2.1"))
+	transport := &http.Transport{
+		MaxIdleConnsPerHost: 256, // as in package client
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return host.Dial(ctx, address)
+		},
+	}
+	p.t.Cleanup(transport.CloseIdleConnections)
+
+	c, err := client.New(address, token, client.WithTransport(transport))
+	p.must(err)
+	session, err := c.Session(p.t.Context(), client.SessionOptions{TTL: 10 * time.Second})
+	p.must(err)
+	return session
+}
