@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -110,7 +109,7 @@ func (q *queueRequest) leaveAttempts(ctx context.Context, name, instead string) 
 		members[backend.MemberName(name, n)] = true
 	}
 
-	_, err := q.slots.LeaveOwn(ctx, func(s backend.OwnSlot) bool { return members[s.Member] })
+	_, err := q.slots.LeaveOwn(ctx, func(_ uint64, member string) bool { return members[member] })
 	if errors.Is(err, lock.ErrLost) {
 		return nil
 	}
@@ -140,9 +139,7 @@ func (q *queueRequest) leave(w http.ResponseWriter, r *http.Request) error {
 	case token != 0 && q.by.session != 0:
 		revision, err = q.slots.Leave(ctx, q.by.session, token)
 	default:
-		revision, err = q.slots.LeaveOwn(ctx, func(s backend.OwnSlot) bool {
-			return (token == 0 || s.Token == token) && (name == "" || s.Name == name) && (attempt == 0 || s.Member == backend.MemberName(name, attempt))
-		})
+		revision, err = q.slots.LeaveOwn(ctx, backend.MatchSlot(token, name, attempt))
 	}
 	return replyRevision(w, revision, err)
 }
@@ -165,18 +162,14 @@ func (q *queueRequest) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	own, _, err := q.slots.ReadOwn(ctx)
+	own, _, err := q.slots.ReadOwn(ctx, backend.MatchSlot(token, name, 0))
 	if err != nil {
 		return err
 	}
-
-	i := slices.IndexFunc(own, func(s backend.OwnSlot) bool {
-		return (token == 0 || s.Token == token) && (name == "" || s.Name == name)
-	})
-	if i < 0 {
+	if len(own) == 0 {
 		return notDone(lock.ErrLost)
 	}
 
-	revision, err := q.slots.Update(ctx, own[i].Token, data)
+	revision, err := q.slots.Update(ctx, own[0].Token, data)
 	return replyRevision(w, revision, err)
 }

@@ -117,22 +117,29 @@ func (q *Queue) Watch(ctx context.Context, f Filter) iter.Seq2[client.Queue, err
 // OwnSlot is a slot of the requester, with the details that clients do not see.
 type OwnSlot struct {
 	client.Slot
-	Member string // its name in the replicated state
-	limit  uint64 // with which it was taken
+	limit uint64 // with which it was taken
 }
 
-// ReadOwn is like Read, but returns only the requester's slots, and the revision of the queue.
-func (q *Queue) ReadOwn(ctx context.Context) (own []OwnSlot, revision kv.Revision, err error) {
+// Match selects slots by their token and their name in the replicated state. It must not block.
+type Match func(token uint64, member string) bool
+
+// ReadOwn is like Read, but returns only the requester's slots that match, and the revision of the
+// queue. A session can have thousands of slots, so it describes no others.
+func (q *Queue) ReadOwn(ctx context.Context, match Match) (own []OwnSlot, revision kv.Revision, err error) {
 	if err := q.replica.Barrier(ctx); err != nil {
 		return nil, 0, err
 	}
 
 	err = q.replica.View(func(m *state.Machine) {
 		found, _ := m.Queue(q.name.Kind, q.name.Name)
-		all := describeQueue(m, found, ownOnly.positions(m, found, q.by), q.by, m.Time())
+		positions := slices.DeleteFunc(ownOnly.positions(m, found, q.by), func(i int) bool {
+			return !match(found.Slots[i].Token, found.Slots[i].Member)
+		})
+
+		all := describeQueue(m, found, positions, q.by, m.Time())
 		revision = all.Revision
 		for _, s := range all.Slots {
-			own = append(own, OwnSlot{s, found.Slots[s.Position].Member, found.Slots[s.Position].Limit})
+			own = append(own, OwnSlot{s, found.Slots[s.Position].Limit})
 		}
 	})
 	return own, revision, err

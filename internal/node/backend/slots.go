@@ -3,7 +3,6 @@ package backend
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/kith-go/kith/client"
@@ -24,6 +23,14 @@ type LimitError = queue.LimitError
 
 // MemberName returns the name of a slot in the replicated state. attempt may be 0.
 func MemberName(name string, attempt uint64) string { return queue.MemberName(name, attempt) }
+
+// MatchSlot matches the slots with this token, name and attempt. A zero value matches all.
+func MatchSlot(token uint64, name string, attempt uint64) Match {
+	ofAttempt := MemberName(name, attempt)
+	return func(t uint64, member string) bool {
+		return (token == 0 || t == token) && (attempt == 0 || member == ofAttempt) && (name == "" || queue.Name(member) == name)
+	}
+}
 
 // Holders makes the holders of one server, which follow each queue once for all.
 type Holders struct {
@@ -50,19 +57,18 @@ func (q *Queue) Take(ctx context.Context, h Holder, request Request) (client.Slo
 	request.Kind, request.Queue = q.name.Kind, q.name.Name
 	taken, err := h.slots.Enter(ctx, request)
 	if errors.Is(err, queue.ErrTaken) {
-		own, revision, readErr := q.ReadOwn(ctx)
+		own, revision, readErr := q.ReadOwn(ctx, func(_ uint64, member string) bool { return member == request.Member })
 		if readErr != nil {
 			return client.Slot{}, 0, readErr
 		}
 
-		i := slices.IndexFunc(own, func(s OwnSlot) bool { return s.Member == request.Member })
-		if i >= 0 && own[i].limit != request.Limit {
-			return client.Slot{}, 0, notDone(&queue.LimitError{Wanted: request.Limit, Actual: own[i].limit})
+		if len(own) > 0 && own[0].limit != request.Limit {
+			return client.Slot{}, 0, notDone(&queue.LimitError{Wanted: request.Limit, Actual: own[0].limit})
 		}
-		if i >= 0 && own[i].Holds && !own[i].Revoked {
-			return own[i].Slot, revision, nil
+		if len(own) > 0 && own[0].Holds && !own[0].Revoked {
+			return own[0].Slot, revision, nil
 		}
-		if i >= 0 {
+		if len(own) > 0 {
 			return client.Slot{}, 0, err
 		}
 		// It was released through another node, and this node has applied that only now.
@@ -108,18 +114,14 @@ func (q *Queue) Abandon(s client.Slot) {
 }
 
 // LeaveOwn gives up the requester's slots that match. The error is lock.ErrLost if there is none.
-func (q *Queue) LeaveOwn(ctx context.Context, match func(OwnSlot) bool) (kv.Revision, error) {
-	own, _, err := q.ReadOwn(ctx)
+func (q *Queue) LeaveOwn(ctx context.Context, match Match) (kv.Revision, error) {
+	own, _, err := q.ReadOwn(ctx, match)
 	if err != nil {
 		return 0, err
 	}
 
 	var revision uint64
 	for _, s := range own {
-		if !match(s) {
-			continue
-		}
-
 		left, err := remote.Leave(ctx, q.replica, q.name, s.Session, s.Token)
 		switch {
 		case err == nil:
