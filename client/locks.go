@@ -105,10 +105,10 @@ func (m Member) First(n int) kv.Holder {
 func (m Member) Position() int { return int(m.position.Load()) }
 
 // Lock waits until the session holds the lock, first come, first served. It blocks until ctx or the
-// session ends, and then leaves nothing in the queue. If the agent cannot be reached, or is silent
-// or stale, it continues with another of the client's addresses, at the end of the queue.
+// session ends. If the agent cannot be reached, or is silent or stale, it continues with another
+// of the client's addresses, at the end of the queue.
 //
-// After an error, the session gives up the slot in the background. A proxy in front of the agent must
+// After an error, the session leaves the queue in the background. A proxy in front of the agent must
 // pass hang-ups on. If it does not, and delays the request by more than a second, the slot can stay
 // until the session ends.
 func (s *Session) Lock(ctx context.Context, name string, o LockOptions) (Held, error) {
@@ -175,6 +175,7 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 			r.query.Set("instead", strings.Join(lost, ","))
 		}
 
+		to := s.c.agents[s.c.current.Load()]
 		header, err := s.await(waitCtx, r)
 		if err == nil {
 			h, err := s.newSlot(ctx, r, header)
@@ -195,13 +196,13 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 		}
 		if again && refusals < len(s.c.agents) && backoff.Sleep(waitCtx) {
 			if isLost {
-				s.takeBackLater(r, attempt)
+				s.takeBackRetried(r, attempt)
 			}
 			continue
 		}
 
 		if replied && reply.Code == http.StatusRequestTimeout {
-			s.takeBackLater(r, attempt)
+			s.takeBackTimedOut(r, attempt, to)
 		}
 		for _, attempt := range lost {
 			s.takeBack(r, attempt)

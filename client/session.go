@@ -99,7 +99,7 @@ type Session struct {
 	shared       bool          // the caller has chosen the ID, so other programs may use it
 	firstAttempt uint64        // the number of the first attempt to take a slot
 	attempts     atomic.Uint64 // the number of the last one
-	lateLeaves   chan struct{} // has an element for each request of leaveLater in progress
+	turns        chan struct{} // has an element for each function that Session.later runs
 
 	wg    sync.WaitGroup
 	mu    sync.Mutex           // guards the fields below, and calls of wg.Go
@@ -144,13 +144,13 @@ func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error
 	}
 
 	s := &Session{
-		c:          c.As(o.ID),
-		ttl:        o.TTL,
-		grace:      o.Grace,
-		onRenewed:  onRenewed,
-		shared:     shared,
-		slots:      make(map[uint64]*heldSlot),
-		lateLeaves: make(chan struct{}, maxReleases),
+		c:         c.As(o.ID),
+		ttl:       o.TTL,
+		grace:     o.Grace,
+		onRenewed: onRenewed,
+		shared:    shared,
+		slots:     make(map[uint64]*heldSlot),
+		turns:     make(chan struct{}, maxReleases),
 	}
 	s.renewed.Store(new(make(chan struct{})))
 	// Another program may use the same session, and must not use the same numbers.

@@ -21,16 +21,27 @@ func (s *Session) takeBack(r request, attempt string) {
 	leave := takeBackRequest(r, attempt)
 	s.spawn(func() {
 		if errors.Is(s.leaveInBackground(leave), ErrLost) && !mutation.Bug(mutation.TakeBackOnce) {
-			s.leaveLater(leave)
+			s.later(func() { s.leaveInBackground(leave) })
 		}
 	})
 }
 
-// takeBackLater is takeBack for a slot that an agent should give up by itself. That agent may fail
-// first, or look before the attempt has arrived.
-func (s *Session) takeBackLater(r request, attempt string) {
+// takeBackRetried is for an attempt that the next one takes back, but can overtake.
+func (s *Session) takeBackRetried(r request, attempt string) {
 	leave := takeBackRequest(r, attempt)
-	s.spawn(func() { s.leaveLater(leave) })
+	s.later(func() { s.leaveInBackground(leave) })
+}
+
+// takeBackTimedOut is for an attempt whose time-out an agent has reported. That agent gives up the
+// slot, unless it is cut off or has failed. Programs that poll a lock have many time-outs, so these
+// share one check of the agent.
+func (s *Session) takeBackTimedOut(r request, attempt string, at *agent) {
+	leave := takeBackRequest(r, attempt)
+	s.later(func() {
+		if s.c.checkCurrent(s.ctx, at, takeBackDelay/2) != nil {
+			s.leaveInBackground(leave)
+		}
+	})
 }
 
 // takeBackRequest returns the request that gives up the slot of an attempt of r. Agents find that
@@ -43,17 +54,19 @@ func takeBackRequest(r request, attempt string) request {
 	return request{op: "leave", name: r.name, path: r.path, query: query}
 }
 
-// leaveLater gives up a slot after takeBackDelay. Thousands of waits can fail at once, so these
-// requests take turns.
-func (s *Session) leaveLater(r request) {
-	if !wakeup.Sleep(s.ctx, takeBackDelay) {
-		return
-	}
+// later calls f in the background after takeBackDelay, unless the session ends. Thousands of waits can
+// fail at once, so these calls take turns.
+func (s *Session) later(f func()) {
+	s.spawn(func() {
+		if !wakeup.Sleep(s.ctx, takeBackDelay) {
+			return
+		}
 
-	select {
-	case s.lateLeaves <- struct{}{}:
-		s.leaveInBackground(r)
-		<-s.lateLeaves
-	case <-s.ctx.Done():
-	}
+		select {
+		case s.turns <- struct{}{}:
+			f()
+			<-s.turns
+		case <-s.ctx.Done():
+		}
+	})
 }
