@@ -200,7 +200,11 @@ func importJournal(ctx context.Context, c *client.Client, f journal.File, wait t
 	if err != nil {
 		return err
 	}
-	defer session.Close(ctx) // or it expires
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+		defer cancel()
+		session.Close(ctx) // or it expires
+	}()
 
 	// Waiting in the queue would put this command between an owner and its successor.
 	for deadline := time.Now().Add(wait); ; {
