@@ -12,7 +12,7 @@
 //
 //	session, err := c.Session(ctx, client.SessionOptions{})
 //	if err != nil { … }
-//	defer session.Close(ctx)
+//	defer session.Close(context.WithoutCancel(ctx))
 //
 //	held, err := session.Lock(ctx, "migration", client.LockOptions{})
 //	if err != nil { … }

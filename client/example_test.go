@@ -52,7 +52,7 @@ func ExampleSession_Lock() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer session.Close(ctx)
+	defer session.Close(context.WithoutCancel(ctx))
 
 	held, err := session.Lock(ctx, "report", client.LockOptions{})
 	if err != nil {

@@ -163,8 +163,8 @@
 // already holds the lock, it gets the same token again. A client that closes the connection, or whose timeout is over,
 // leaves nothing in the queue. If the reply is lost, the client does not know whether it holds the lock. So it can number
 // its attempts with attempt=N; a later POST with instead=N, or a DELETE with attempt=N, gives up what attempt N has
-// taken. Both need the parameter name if the attempt had it. [Session] does all this, and
-// docs/reference/http.md describes the protocol for other languages.
+// taken. Both need the parameter name if the attempt had it. Numbers must not repeat within a session.
+// [Session] does all this, and docs/reference/http.md describes the protocol for other languages.
 //
 // DELETE /sessions takes effect at once. Programs that share a session give their own attempts, as
 // in attempts=1-17. If the session has other slots, it does not end, and those are revoked: the

@@ -1106,7 +1106,7 @@ components:
     Session: {name: X-Session, in: header, description: 'Restricts the request to the session with this number, which `POST /sessions/{client}` has returned. Once it has ended, the request changes nothing.', schema: {type: integer, format: int64}}
     SlotName: {name: name, in: query, description: 'The name that others see. Default: the ID of the client, or the address of its connection', schema: {type: string}}
     Token: {name: token, in: query, description: The fencing token of the slot, schema: {type: integer, format: int64}}
-    Attempt: {name: attempt, in: query, description: 'A number that the client gives to an attempt to enter the queue. To take the attempt back, also repeat its `name`.', schema: {type: integer}}
+    Attempt: {name: attempt, in: query, description: 'A number that the client gives to an attempt to enter the queue, and never reuses within the session. To take the attempt back, also repeat its `name`.', schema: {type: integer}}
     Instead:
       name: instead
       in: query

@@ -130,6 +130,7 @@ class Session:
         self.headers = {"X-Client-Id": self.id}
         self.deadline = 0
         self.revoked = []
+        self.attempts = itertools.count(1)  # a session must not reuse a number
         self.closed = threading.Event()
 
         retry(self.renew)
@@ -169,7 +170,7 @@ class Session:
     def lock(self, name):
         """Waits for a lock, and returns its fence."""
         unanswered = []  # attempts that may have taken a slot in the queue
-        for attempt in itertools.count(1):
+        for attempt in self.attempts:
             self.check()
             query = {"attempt": attempt, "instead": ",".join(unanswered)}
             try:
