@@ -93,6 +93,9 @@ var detections = []struct {
 	{HandlesShareNames, "./tests/cluster", "^TestHandlesAreSeparateHolders$", nil},
 	{ClientWithoutDeadline, "./tests/cluster", "^TestClientContextsEndFirst$/^paused$", nil},
 	{EndIgnoresHandles, "./tests/cluster", "^TestClientContextsEndFirst$/^paused$", nil},
+	{TakeBackWithoutName, "./tests/impatient", "^TestEachMoment$/^client$", nil},
+	{TakeBackOnce, "./tests/impatient", "^TestEachMoment$/^proxy$", nil},
+	{KeepBudgets, "./tests/impatient", "^TestEachMoment$/^HTTP$", nil},
 }
 
 // TestEachBugIsCaught builds the listed tests with the deliberate bugs, and runs each with its bug.

@@ -17,7 +17,6 @@ var leftToRelease = []Kind{
 	RenewWithoutWriting,
 	StepDownAtOnce,
 	TrustHeartbeats,
-	TrustOneAnswer,
 }
 
 // CI does not run TestEachBugIsCaught, so it notices a safety bug only if it runs the listed test.

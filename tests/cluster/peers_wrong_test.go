@@ -53,7 +53,7 @@ func awaitAllHealthy(c *kithtest.Cluster) {
 }
 
 func TestWrongAnswersCostNothing(t *testing.T) {
-	long.Costly(t)
+	long.Test(t)
 	for name, tt := range map[string]struct {
 		wrong func(request int64) bool
 		names []string

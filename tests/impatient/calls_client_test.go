@@ -49,6 +49,15 @@ var clientCalls = []call{
 		time.Sleep(aWhile)
 		return s.Close(c.ctx())
 	}},
+	{"client.EndSession", func(c *caller) error {
+		defer must(c.client.Session(c.patient, client.SessionOptions{ID: c.id})).Close(c.patient)
+		return c.client.EndSession(c.ctx(), c.id)
+	}},
+	{"client.RevokeLock", func(c *caller) error {
+		held := must(c.session.Lock(c.patient, c.id, client.LockOptions{}))
+		defer held.Release(c.patient)
+		return c.client.RevokeLock(c.ctx(), c.id, held.Token())
+	}},
 	{"client.Services.Register", func(c *caller) error { return c.register(c.client.Services()) }},
 	{"client.ServeFunction", func(c *caller) error {
 		ready := func() {

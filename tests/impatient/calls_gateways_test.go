@@ -25,6 +25,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // gatewayCalls need real sockets.
@@ -34,7 +35,8 @@ var gatewayCalls = []call{
 		c.others.Go(func() { // this gateway or another one must answer
 			defer c.giveUp()
 			time.Sleep(aWhile)
-			if err := c.callThroughRedis(c.patient); c.patient.Err() != nil {
+			ctx := sim.WithTimeout(c.t, wait.Patience)
+			if err := c.callThroughRedis(ctx); ctx.Err() != nil {
 				c.errorf("a request has got no reply: %v", err)
 			}
 		})

@@ -30,7 +30,7 @@ var httpCalls = []call{
 			}
 		}()
 		c.toLeader.ServeHTTP(reply, httptest.NewRequestWithContext(c.ctx(), "GET", "/leader/ignore?"+c.id, nil))
-		return statusError(reply.Result())
+		return c.claim(statusError(reply.Result()))
 	}},
 	{"forward.Handler.Serve", func(c *caller) error {
 		leaders := c.Group(c.id)

@@ -74,6 +74,11 @@ var operationCalls = []call{
 		defer c.UndrainShards(c.patient, c.peer())
 		return c.DrainShards(c.ctx(), c.peer())
 	}},
+	{"Node.UndrainShards", func(c *caller) error {
+		defer c.UndrainShards(c.patient, c.peer())
+		check(c.DrainShards(c.patient, c.peer()))
+		return c.UndrainShards(c.ctx(), c.peer())
+	}},
 }
 
 // ended checks that a stop has closed the node, whatever err is.

@@ -53,6 +53,10 @@ var shardCalls = []call{
 		c.writeJournal()
 		return c.keepsJournal(c.reshard(c.ctx(), 3))
 	}},
+	{"shard.Reshard, by a client", func(c *caller) error {
+		c.writeJournal()
+		return c.keepsJournal(shard.Reshard(c.ctx(), c.client.ShardJournals(c.id, 3), appendID, splitIDs))
+	}},
 	{"shard.UndoReshard", func(c *caller) error {
 		c.writeJournal()
 		check(c.reshard(c.patient, 3))
@@ -123,9 +127,11 @@ func (c *caller) keepsJournal(err error) error {
 }
 
 func (c *caller) reshard(ctx context.Context, count int) error {
-	return shard.Reshard(ctx, c.Shards(c.id, count), appendID, func(from *[]string, to func(string) *[]string) {
-		for _, id := range *from {
-			appendID(to(id), id)
-		}
-	})
+	return shard.Reshard(ctx, c.Shards(c.id, count), appendID, splitIDs)
+}
+
+func splitIDs(from *[]string, to func(string) *[]string) {
+	for _, id := range *from {
+		appendID(to(id), id)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
 	"sync"
@@ -33,6 +32,16 @@ var commonCalls = slices.Concat(keyCalls, lockCalls, messageCalls, shardCalls, n
 // TestEachMoment makes one call at a time, in virtual time, and gives it up at each of its steps.
 func TestEachMoment(t *testing.T) {
 	long.Test(t)
+	testEachMoment(t, 1)
+}
+
+func TestEachMomentAtEachNode(t *testing.T) {
+	long.Costly(t)
+	testEachMoment(t, voters+1)
+}
+
+// testEachMoment makes each call at this many random nodes.
+func testEachMoment(t *testing.T, nodes int) {
 	for name, calls := range map[string][]call{
 		"keys":       keyCalls,
 		"locks":      lockCalls,
@@ -53,7 +62,7 @@ func TestEachMoment(t *testing.T) {
 				s.strict = true
 				s.verify(calls, func() {
 					for _, call := range calls {
-						for _, i := range s.replicasToTry() {
+						for _, i := range rand.Perm(len(s.replicas))[:nodes] {
 							s.giveUpAtEachMoment(call, i)
 						}
 					}
@@ -91,15 +100,6 @@ func (s *site) verify(calls []call, giveUp func()) {
 
 	s.checkLeftovers(before)
 	s.checkOutcomes()
-}
-
-// replicasToTry returns all replicas or, in CI, a random one.
-func (s *site) replicasToTry() []int {
-	all := rand.Perm(len(s.replicas))
-	if os.Getenv(long.BriefVariable) == "1" {
-		return all[:1]
-	}
-	return all
 }
 
 // giveUpAtEachMoment ends a call at each check of its context, and at times throughout its duration.
