@@ -264,15 +264,15 @@ func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*
 func (s *Session) leaveInBackground(r request) error {
 	for {
 		err := s.leave(s.ctx, r)
-		if isGone(err) || errors.Is(err, kv.ErrInvalid) || !wakeup.Sleep(s.ctx, 200*time.Millisecond) {
+		if isGone(s.ctx, err) || errors.Is(err, kv.ErrInvalid) || !wakeup.Sleep(s.ctx, 200*time.Millisecond) {
 			return err
 		}
 	}
 }
 
 // isGone reports whether a slot no longer exists after leave has returned err.
-func isGone(err error) bool {
-	return err == nil || errors.Is(err, ErrLost) || errors.Is(err, ErrSessionEnded)
+func isGone(ctx context.Context, err error) bool {
+	return err == nil || agentSaid(ctx, err, ErrLost) || agentSaid(ctx, err, ErrSessionEnded)
 }
 
 func (s *Session) leave(ctx context.Context, r request) error {
@@ -359,7 +359,7 @@ func (h *heldSlot) leave(ctx context.Context, op string) error {
 		maybeDone := false
 		for {
 			h.leaveErr = h.session.leave(ctx, r)
-			if maybeDone && errors.Is(h.leaveErr, ErrLost) { // an earlier attempt was successful
+			if maybeDone && agentSaid(ctx, h.leaveErr, ErrLost) { // an earlier attempt was successful
 				h.leaveErr = nil
 			}
 
@@ -370,7 +370,7 @@ func (h *heldSlot) leave(ctx context.Context, op string) error {
 			}
 		}
 
-		if !isGone(h.leaveErr) {
+		if !isGone(ctx, h.leaveErr) {
 			h.session.spawn(func() { h.session.leaveInBackground(r) })
 			maybeDone = true
 		}

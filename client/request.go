@@ -79,8 +79,10 @@ func (r *response) close() {
 // namePath returns the path for a name below route, which ends with a slash.
 func namePath(route, name string) string { return route + url.PathEscape(name) }
 
+// fail returns the error of r with the outcome o. If err is the cause of a context, its own outcome
+// is that of another call.
 func (r *request) fail(err error, o outcome.Outcome) error {
-	return outcome.With(r.op, r.name, err, o)
+	return outcome.Exactly(r.op, r.name, err, o)
 }
 
 // invalidReply returns the error for a reply that is not of this API.
@@ -429,6 +431,12 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 		}
 	}
 	return failed
+}
+
+// agentSaid is errors.Is for the error of a request with ctx, but ignores what the cause of ctx
+// matches. That can be the loss of another lock or session.
+func agentSaid(ctx context.Context, err, target error) bool {
+	return errors.Is(err, target) && !errors.Is(context.Cause(ctx), target)
 }
 
 // causeOr returns the cause of ctx if that has ended, else err.

@@ -39,7 +39,7 @@ func (s *Session) close(ctx context.Context, shared bool) error {
 		} else {
 			err = s.c.EndSession(ctx, s.c.id)
 		}
-		if !errors.Is(err, ErrSessionEnded) {
+		if !agentSaid(ctx, err, ErrSessionEnded) {
 			s.closeErr = err
 		}
 	})

@@ -39,7 +39,7 @@ func (c *Client) WaitChange(ctx context.Context, name string, at kv.Revision) (k
 			return 0, err
 		}
 		if stale != nil && !w.attempts.pause(ctx) {
-			return 0, outcome.With("wait", name, context.Cause(ctx), outcome.NotDone)
+			return 0, outcome.Exactly("wait", name, context.Cause(ctx), outcome.NotDone)
 		}
 	}
 }

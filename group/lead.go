@@ -48,11 +48,7 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 	}
 
 	result := outcome.NotDone // until fn has run
-	fail := func(err error) error {
-		failure := outcome.With(op, g.name, err, result).(*outcome.Error)
-		failure.Outcome = result
-		return failure
-	}
+	fail := func(err error) error { return outcome.Exactly(op, g.name, err, result) }
 
 	var last *Member
 	defer func() {

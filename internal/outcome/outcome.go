@@ -115,6 +115,15 @@ func With(op, name string, err error, otherwise Outcome) error {
 	return &Error{Op: op, Name: name, Outcome: otherwise, Err: err}
 }
 
+// Exactly is With that replaces the outcome of an *Error. Use it if err may be the cause of a context.
+func Exactly(op, name string, err error, o Outcome) error {
+	err = With(op, name, err, o)
+	if e, ok := err.(*Error); ok {
+		e.Outcome = o
+	}
+	return err
+}
+
 // AtLeast returns err with the outcome o, unless it is an *Error with a higher one, in the order
 // NotDone, Unknown, Done. Use it when err is that of a later step or attempt, and an earlier one
 // has had the outcome o. It returns nil for nil.

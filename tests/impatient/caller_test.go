@@ -49,7 +49,7 @@ func (s *site) try(call call, replica int, m moment) (extent, error) {
 	c := &caller{replica: s.replicas[replica].Load(), patient: patient, moment: m, stopTimer: func() {}}
 	c.what = fmt.Sprintf("%s at %s, %s", call.name, c.Name(), m.name)
 	c.id = s.ledger.newID(c.what)
-	c.impatient.Context, c.impatient.cancel = context.WithCancel(context.Background())
+	c.impatient.Context, c.impatient.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(patient, c.giveUp) // a child would have the deadline
 
 	defer time.AfterFunc(patience+wait.Patience, func() {
@@ -109,7 +109,7 @@ func (c *caller) undo(err error, release func(context.Context) error) error {
 }
 
 // giveUp ends ctx now. It ends the calls that run until then.
-func (c *caller) giveUp() { c.impatient.cancel() }
+func (c *caller) giveUp() { c.impatient.end(nil) }
 
 // beside runs the call of another, patient caller after a delay. It must not suffer from this one.
 func (c *caller) beside(delay time.Duration, call func(context.Context) error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/client"
@@ -47,7 +48,13 @@ var clientCalls = []call{
 		s := must(c.client.Session(c.patient, client.SessionOptions{ID: c.id}))
 		c.others.Go(func() { s.Lock(c.patient, c.id, client.LockOptions{}) })
 		time.Sleep(aWhile)
-		return s.Close(c.ctx())
+
+		err := s.Close(c.ctx())
+		exists := func(info client.SessionInfo) bool { return info.Client == c.id }
+		if c.finish(); err == nil && c.strict && slices.ContainsFunc(must(c.client.Sessions(c.patient)), exists) {
+			c.errorf("Close has succeeded, but the session exists")
+		}
+		return err
 	}},
 	{"client.EndSession", func(c *caller) error {
 		defer must(c.client.Session(c.patient, client.SessionOptions{ID: c.id})).Close(c.patient)

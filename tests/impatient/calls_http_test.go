@@ -82,7 +82,7 @@ func (c *caller) post(via http.RoundTripper, path string) error {
 	defer resp.Body.Close()
 
 	reply, err := io.ReadAll(resp.Body)
-	return c.echoed(sent, reply, errors.Join(statusError(resp), err))
+	return c.echoed(sent, reply, errors.Join(statusError(resp), c.hideCause(err)))
 }
 
 // send makes a request on a connection of its own. It hangs up after the reply's header at the latest.

@@ -40,7 +40,7 @@ var operationCalls = []call{
 
 		retired := c.replica
 		defer retired.replace(c.id)
-		err := c.ended(c.Retire(c.ctx()))
+		err := c.hideCause(c.ended(c.Retire(c.ctx())))
 		c.replica = c.next()
 		return c.claimNow(err, func() bool { return !c.isListed(retired.Name()) })
 	}},
@@ -53,7 +53,7 @@ var operationCalls = []call{
 		check(c.addSpare(list))
 		defer voter.SetPeers(c.patient, c.cluster.Peers())
 
-		err := voter.SetPeers(c.ctx(), list)
+		err := c.hideCause(voter.SetPeers(c.ctx(), list))
 		if c.finish(); err == nil {
 			wait.Until(c.t, "the cluster has agreed", func() bool { return c.isListed(c.id) })
 		}

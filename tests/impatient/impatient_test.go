@@ -3,6 +3,7 @@ package impatient
 import (
 	"context"
 	"flag"
+	"log/slog"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -23,6 +24,7 @@ var (
 
 func TestMain(m *testing.M) {
 	redis.SetClientLogger(nil)
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // a client's Reshard warns there
 	leak.Main(m)
 }
 
@@ -93,7 +95,7 @@ func selected(calls []call) []call {
 // caller, both before and after.
 func (s *site) verify(calls []call, giveUp func()) {
 	s.measure(calls)
-	before := goroutines()
+	before := s.idleGoroutines()
 
 	giveUp()
 	s.measure(calls)
@@ -107,12 +109,14 @@ func (s *site) giveUpAtEachMoment(call call, replica int) {
 	usual, _ := s.try(call, replica, never)
 	for n := range usual.checks + 1 {
 		s.try(call, replica, atCheck(n))
+		s.try(call, replica, atCheck(n).withCause())
 	}
 
 	// Most calls take a few packets. These steps fall between them, and on their arrivals.
 	step := max(packetDelay/2, usual.took/12)
 	for d := step; d <= usual.took; d += step {
 		s.try(call, replica, canceledAfter(d))
+		s.try(call, replica, canceledAfter(d).withCause())
 		s.try(call, replica, deadlineAfter(d))
 	}
 }

@@ -178,6 +178,21 @@ func leftGoroutines(before map[string]int) (left []string) {
 	return left
 }
 
+// idleGoroutines counts the goroutines at a moment when no shard moves.
+func (s *site) idleGoroutines() (counts map[string]int) {
+	s.cluster.Await("all shards run", func() bool {
+		started, stopped := s.shardStarts.Load(), s.shardStops.Load()
+		for i := range s.replicas {
+			s.replicas[i].Load().closeIdleConnections()
+		}
+		time.Sleep(10 * aWhile) // goroutines that are ending would hide as many that are left
+
+		counts = goroutines()
+		return started-stopped == 2*shardCount && stopped == s.shardStops.Load()
+	})
+	return counts
+}
+
 var framePattern = regexp.MustCompile(`(?m)^(?:github.com/kith-go/kith|net/http)\S*\(`)
 
 // goroutines counts the goroutines by their first function in kith or package http.

@@ -6,6 +6,12 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/transport"
 )
 
 // moment says when a caller gives up.
@@ -35,6 +41,25 @@ func canceledAfter(d time.Duration) moment {
 	}}
 }
 
+// causes are errors of other calls. An errgroup or the context of a holder passes them on, and they
+// say nothing about the call that they end.
+var causes = []error{
+	&outcome.Error{Op: "other call", Outcome: outcome.NotDone, Err: lock.ErrLost},
+	&outcome.Error{Op: "other call", Outcome: outcome.Done, Err: kith.ErrSessionEnded},
+	&outcome.Error{Op: "other call", Outcome: outcome.NotDone, Err: kith.ErrClosed},
+	&outcome.Error{Op: "other call", Outcome: outcome.NotDone, Err: &kv.ConflictError{Key: "other"}},
+	&outcome.Error{Op: "other call", Outcome: outcome.NotDone, Err: transport.ErrUnreachable},
+}
+
+// withCause returns m with one of the causes.
+func (m moment) withCause() moment {
+	cause := causes[rand.N(len(causes))]
+	return moment{fmt.Sprintf("%s by %q", m.name, cause), func(c *checkedContext) func() {
+		c.cause = cause
+		return m.arrange(c)
+	}}
+}
+
 // deadlineAfter differs from canceledAfter in that kith passes the deadline on to other nodes.
 func deadlineAfter(d time.Duration) moment {
 	return moment{fmt.Sprint("with a deadline of ", d), func(c *checkedContext) (stop func()) {
@@ -46,7 +71,8 @@ func deadlineAfter(d time.Duration) moment {
 // checkedContext counts the calls of Err and Done, and can end at one of them.
 type checkedContext struct {
 	context.Context
-	cancel    context.CancelFunc
+	end       context.CancelCauseFunc
+	cause     error // of cancel; may be nil
 	checks    atomic.Int64
 	lastCheck int64 // 0 for none
 }
@@ -60,6 +86,8 @@ func (c *checkedContext) Done() <-chan struct{} {
 	defer c.count()
 	return c.Context.Done()
 }
+
+func (c *checkedContext) cancel() { c.end(c.cause) }
 
 func (c *checkedContext) count() {
 	if c.checks.Add(1) == c.lastCheck {
@@ -77,12 +105,14 @@ type extent struct {
 // calls it takes longer.
 func (e extent) randomMoment() moment {
 	d := rand.N(e.took<<rand.N(5) + 1)
-	switch rand.N(4) {
+	switch rand.N(5) {
 	case 0:
 		return never
 	case 1:
 		return canceledAfter(d)
 	case 2:
+		return canceledAfter(d).withCause()
+	case 3:
 		return deadlineAfter(d)
 	}
 	return atCheck(rand.N(e.checks + 1))

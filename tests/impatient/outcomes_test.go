@@ -1,12 +1,15 @@
 package impatient
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math"
 	"regexp"
 	"sync"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/shard"
 )
@@ -69,6 +72,14 @@ func (l *ledger) update(id string, change func(*entry)) {
 func (c *caller) claim(err error) error {
 	c.finish()
 	c.ledger.update(c.id, func(e *entry) { e.outcome, e.err = kith.OutcomeOf(err), err })
+	return err
+}
+
+// hideCause is for calls that return the bare cause of their context, which states no outcome of theirs.
+func (c *caller) hideCause(err error) error {
+	if e, ok := errors.AsType[*outcome.Error](err); ok && e == c.impatient.cause {
+		return context.Canceled
+	}
 	return err
 }
 

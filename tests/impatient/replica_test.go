@@ -123,8 +123,8 @@ func (m *machine) run(node *kith.Node) {
 
 func (s *site) runShards(ctx context.Context, set *shard.Set, fn func(context.Context, *shard.Shard) error) {
 	set.Run(ctx, func(ctx context.Context, owned *shard.Shard) error {
-		s.runningShards.Add(1)
-		context.AfterFunc(ctx, func() { s.runningShards.Add(-1) })
+		s.shardStarts.Add(1)
+		context.AfterFunc(ctx, func() { s.shardStops.Add(1) })
 		return fn(ctx, owned)
 	})
 }

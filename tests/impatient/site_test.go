@@ -33,7 +33,7 @@ type site struct {
 	replicas [voters + 1]atomic.Pointer[replica]
 	gateways *gateways // nil in virtual time
 
-	runningShards atomic.Int32 // of the two lasting sets
+	shardStarts, shardStops atomic.Int32 // of the two lasting sets
 
 	// The network between clients and replicas.
 	newAddr func() string
@@ -97,7 +97,6 @@ func (s *site) start(t *testing.T, c *kithtest.Cluster) {
 	for i, m := range machines {
 		m.connect(machines[(i+1)%len(machines)])
 	}
-	c.Await("all shards run", func() bool { return s.runningShards.Load() == 2*shardCount })
 }
 
 // newLogger returns a logger that fails the test for a panic that kith or package http has recovered.

@@ -133,7 +133,7 @@ func (n *Node) EditPeers(ctx context.Context, edit func(agreed *peers.Peers) (*p
 
 		// Each attempt puts a whole list into the log, so competing nodes must spread out.
 		if !backoff.Sleep(ctx) {
-			return nil, outcome.With("edit peers", "", fmt.Errorf("%w: %v", context.Cause(ctx), err), outcome.NotDone)
+			return nil, outcome.Exactly("edit peers", "", fmt.Errorf("%w: %v", context.Cause(ctx), err), outcome.NotDone)
 		}
 	}
 }

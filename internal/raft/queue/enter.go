@@ -54,9 +54,7 @@ func (m *Manager) Enter(ctx context.Context, op string, r Request) (*Slot, error
 	for {
 		slot, err := m.enter(ctx, &r)
 		if err != nil {
-			err = outcome.With(op, r.Queue, err, outcome.NotDone)
-			err.(*outcome.Error).Outcome = outcome.NotDone // the slot is given up
-			return nil, err
+			return nil, outcome.Exactly(op, r.Queue, err, outcome.NotDone) // the slot is given up
 		}
 
 		switch slot.result.Code {
