@@ -22,16 +22,8 @@ import (
 const acceptEvents = "Accept: text/event-stream"
 
 var httpCalls = []call{
-	{"forward.Handler.ServeHTTP", func(c *caller) error {
-		reply := httptest.NewRecorder()
-		defer func() {
-			if v := recover(); v != nil && v != http.ErrAbortHandler {
-				panic(v)
-			}
-		}()
-		c.toLeader.ServeHTTP(reply, httptest.NewRequestWithContext(c.ctx(), "GET", "/leader/ignore?"+c.id, nil))
-		return c.claim(statusError(reply.Result()))
-	}},
+	{"forward.Leader", func(c *caller) error { return c.serve(c.toLeader, "/leader/echo", c.largeBody()) }},
+	{"forward.Owner", func(c *caller) error { return c.serve(c.toOwner, "/owner/echo", nil) }},
 	{"forward.Handler.Serve", func(c *caller) error {
 		leaders := c.Group(c.id)
 		return expect(leaders.Lead(c.ctx(), 1, func(ctx context.Context) error {
@@ -39,19 +31,9 @@ var httpCalls = []call{
 			return errors.Join(forward.Leader(c.Node, leaders).Serve(ctx, c.application()), ctx.Err())
 		}), context.Canceled)
 	}},
-	{"forward to a leader", func(c *caller) error { return c.post(c.http1, "/leader/echo") }},
-	{"forward to an owner", func(c *caller) error { return c.post(c.http1, "/owner/echo") }},
-	{"forward with HTTP/2", func(c *caller) error { return c.post(c.http2, "/leader/echo") }},
-	{"forward both ways at once", func(c *caller) error { return c.post(c.http2, "/owner/duplex") }},
-	{"forward without cancellation", func(c *caller) error { return c.post(c.http1, "/detached/leader/echo") }},
 
 	{"hang up on a forwarded GET", func(c *caller) error { return c.send(c.webAddr, "GET /leader/ignore?"+c.id, nil) }},
 	{"hang up on a forwarded download", func(c *caller) error { return c.send(c.webAddr, "GET /owner/download?"+c.id, nil) }},
-	{"hang up on a forwarded upload", func(c *caller) error { return c.send(c.webAddr, "POST /leader/echo?"+c.id, c.largeBody()) }},
-	{"hang up on an unread upload", func(c *caller) error { return c.send(c.webAddr, "POST /owner/ignore?"+c.id, c.body()) }},
-	{"hang up on 100 Continue", func(c *caller) error {
-		return c.send(c.webAddr, "POST /leader/echo?"+c.id, c.body(), "Expect: 100-continue")
-	}},
 	{"hang up on forwarded events", func(c *caller) error { return c.send(c.webAddr, "GET /leader/events?"+c.id, nil, acceptEvents) }},
 	{"hang up on an upgraded connection", func(c *caller) error {
 		return c.send(c.webAddr, "GET /owner/upgrade?"+c.id, nil, "Connection: Upgrade", "Upgrade: echo")
@@ -70,6 +52,29 @@ var httpCalls = []call{
 	{"call without cancellation", func(c *caller) error {
 		return c.claim(c.send(c.webAddr, "POST /detached/api/functions/echo", c.body()))
 	}},
+}
+
+// uploadCalls need real time. Package http holds a mutex while it reads a body or writes HTTP/2, and
+// virtual time stands still while another goroutine waits for that mutex.
+var uploadCalls = []call{
+	{"forward to a leader", func(c *caller) error { return c.post(c.http1, "/leader/echo") }},
+	{"forward to an owner", func(c *caller) error { return c.post(c.http1, "/owner/echo") }},
+	{"forward with HTTP/2", func(c *caller) error { return c.post(c.http2, "/leader/echo") }},
+	{"forward both ways at once", func(c *caller) error { return c.post(c.http2, "/owner/duplex") }},
+	{"forward without cancellation", func(c *caller) error { return c.post(c.http1, "/detached/leader/echo") }},
+
+	{"hang up on a forwarded upload", func(c *caller) error { return c.send(c.webAddr, "POST /leader/echo?"+c.id, c.largeBody()) }},
+	{"hang up on an unread upload", func(c *caller) error { return c.send(c.webAddr, "POST /owner/ignore?"+c.id, c.body()) }},
+	{"hang up on 100 Continue", func(c *caller) error {
+		return c.send(c.webAddr, "POST /leader/echo?"+c.id, c.body(), "Expect: 100-continue")
+	}},
+}
+
+// serve calls a handler without a server, and so sees its reply to a caller that has given up.
+func (c *caller) serve(h http.Handler, path string, body []byte) error {
+	reply := httptest.NewRecorder()
+	h.ServeHTTP(reply, httptest.NewRequestWithContext(c.ctx(), "POST", path+"?"+c.id, bytes.NewReader(body)))
+	return c.claim(statusError(reply.Result()))
 }
 
 // post sends a large body to the program, which returns it.

@@ -83,7 +83,7 @@ func TestConcurrentCallers(t *testing.T) {
 // TestRealSockets makes all calls at once, with real time, sockets, disks and Redis.
 func TestRealSockets(t *testing.T) {
 	long.Test(t)
-	onRealSockets(t).verifyConcurrently(selected(slices.Concat(commonCalls, gatewayCalls)), *restarts)
+	onRealSockets(t).verifyConcurrently(selected(slices.Concat(commonCalls, uploadCalls, gatewayCalls)), *restarts)
 }
 
 func selected(calls []call) []call {
@@ -115,7 +115,6 @@ func (s *site) giveUpAtEachMoment(call call, replica int) {
 	// Most calls take a few packets. These steps fall between them, and on their arrivals.
 	step := max(packetDelay/2, usual.took/12)
 	for d := step; d <= usual.took; d += step {
-		s.try(call, replica, canceledAfter(d))
 		s.try(call, replica, canceledAfter(d).withCause())
 		s.try(call, replica, deadlineAfter(d))
 	}

@@ -41,9 +41,10 @@ func canceledAfter(d time.Duration) moment {
 	}}
 }
 
-// causes are errors of other calls. An errgroup or the context of a holder passes them on, and they
-// say nothing about the call that they end.
+// causes include errors of other calls. An errgroup or the context of a holder passes those on, and
+// they say nothing about the call that they end.
 var causes = []error{
+	context.Canceled,
 	&outcome.Error{Op: "other call", Outcome: outcome.NotDone, Err: lock.ErrLost},
 	&outcome.Error{Op: "other call", Outcome: outcome.Done, Err: kith.ErrSessionEnded},
 	&outcome.Error{Op: "other call", Outcome: outcome.NotDone, Err: kith.ErrClosed},
@@ -105,14 +106,12 @@ type extent struct {
 // calls it takes longer.
 func (e extent) randomMoment() moment {
 	d := rand.N(e.took<<rand.N(5) + 1)
-	switch rand.N(5) {
+	switch rand.N(4) {
 	case 0:
 		return never
 	case 1:
-		return canceledAfter(d)
-	case 2:
 		return canceledAfter(d).withCause()
-	case 3:
+	case 2:
 		return deadlineAfter(d)
 	}
 	return atCheck(rand.N(e.checks + 1))
