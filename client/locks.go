@@ -110,7 +110,8 @@ func (m Member) Position() int { return int(m.position.Load()) }
 //
 // After an error, the session leaves the queue in the background. A proxy in front of the agent must
 // pass hang-ups on. If it does not, and delays the request by more than a second, the slot can stay
-// until the session ends.
+// until the session ends. It can also stay after a time-out at an agent that is cut off, if a load
+// balancer or an immediate restart hides that fault.
 func (s *Session) Lock(ctx context.Context, name string, o LockOptions) (Held, error) {
 	return s.lock(ctx, name, o, false)
 }
