@@ -80,7 +80,7 @@ func (r *response) close() {
 func namePath(route, name string) string { return route + url.PathEscape(name) }
 
 // fail returns the error of r with the outcome o. If err is the cause of a context, its own outcome
-// is that of another call.
+// belongs to another call.
 func (r *request) fail(err error, o outcome.Outcome) error {
 	return outcome.Exactly(r.op, r.name, err, o)
 }

@@ -21,7 +21,7 @@ import (
 const (
 	voters     = 3
 	shardCount = 4
-	// packetDelay is that of the virtual network.
+	// packetDelay is how long a packet takes on the virtual network.
 	packetDelay = time.Millisecond
 )
 
