@@ -11,10 +11,12 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/tests/sim"
 )
 
-// A holder slows down and then loses power. All other nodes show its TTL until the takeover.
+// A holder slows down and then loses power. All other nodes show its TTL, from when gossip
+// notices that until the takeover.
 func TestLongTakeoverIsExplained(t *testing.T) {
 	long.Test(t)
 	for _, role := range holderRoles {
@@ -45,8 +47,13 @@ func TestLongTakeoverIsExplained(t *testing.T) {
 				}
 				check(false)
 
+				// Gossip probes in a random order, and each probe of a slow node takes seconds.
 				c.PowerOff(holder.Name())
-				time.Sleep(12 * time.Second)
+				c.Await("gossip has noticed the failure", func() bool {
+					return !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
+						return c.Sees(n.Name(), holder.Name()) == membership.StatusAlive
+					})
+				})
 				check(true)
 
 				other := c.Nodes()[0]
