@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20270102052734-55b4ae74a368
+	github.com/kith-go/kith v0.0.0-20270102154044-5c6164af687d
 	google.golang.org/grpc v1.83.2
 )
 
