@@ -54,6 +54,7 @@ func (c *peerConn) openStream(ctx context.Context, request Message) (_ *Stream, 
 		return nil, false, canceled(ctx, outcome.NotDone)
 	}
 	s := newStream(c, c.m.lastID.Add(1), request)
+	s.onEnd = httpstream.EndOf(ctx)
 	if err := s.register(); err != nil {
 		return nil, false, notSent(err)
 	}

@@ -2,11 +2,14 @@ package transport
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/net/httpstream"
 )
 
 // maxChunk is the maximum number of bytes of a stream in one packet.
@@ -24,7 +27,8 @@ type Stream struct {
 	conn    *peerConn
 	id      uint64
 	request Message
-	cancel  func() // ends the handler's context; nil on the side that opened the stream
+	cancel  func()                  // ends the handler's context; nil on the side that opened the stream
+	onEnd   context.CancelCauseFunc // see httpstream.WithEnd; may be nil
 
 	mu       sync.Mutex
 	changed  sync.Cond // broadcast after every change of the fields below
@@ -265,7 +269,7 @@ func (s *Stream) setDeadline(d *deadline, t time.Time) error {
 // receive processes a packet for the stream.
 func (s *Stream) receive(h head, body []byte) error {
 	if h.kind == kindReset && status(h.value) != statusStopped {
-		s.fail(decodeError(h, body))
+		s.fail(s.decodeReset(h, body))
 		return nil
 	}
 	s.mu.Lock()
@@ -294,11 +298,21 @@ func (s *Stream) receive(h head, body []byte) error {
 	}
 	s.changed.Broadcast()
 	s.mu.Unlock()
+	if h.kind == kindEnd && s.onEnd != nil {
+		s.onEnd(io.EOF)
+	}
 	if flooded && s.fail(errFlooded) {
 		s.conn.sendFromReceiver(packet{kind: kindReset, id: s.id, value: uint32(statusHandler), subject: codeError, body: []byte(errFlooded.Error())})
 		return errFlooded
 	}
 	return nil
+}
+
+func (s *Stream) decodeReset(h head, body []byte) error {
+	if s.carriesHTTP() && status(h.value) == statusClosing {
+		return httpstream.ErrStopping
+	}
+	return decodeError(h, body)
 }
 
 // fail ends both directions. It returns false if they had failed before.
@@ -313,6 +327,9 @@ func (s *Stream) fail(err error) bool {
 	s.mu.Unlock()
 	if first && s.cancel != nil {
 		s.cancel()
+	}
+	if first && s.onEnd != nil {
+		s.onEnd(err)
 	}
 	return first
 }
