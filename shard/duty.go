@@ -23,6 +23,7 @@ func (d shardDuty) Hold() duty.Hold {
 		Stamp:   s.newStamp,
 		Release: func() {},
 		Drained: s.draining,
+		Owned:   s.ctx,
 	}
 
 	s.mu.Lock()

@@ -41,6 +41,8 @@ type Hold struct {
 	Release func()
 	// Drained is closed when a shard has no more work. It is nil for a group.
 	Drained <-chan struct{}
+	// Owned ends when the function of a shard has returned, or is out of time. It is nil for a group.
+	Owned context.Context
 }
 
 // ShardKey finds the Shard in the context of a shard's function.

@@ -23,6 +23,10 @@ type Host struct {
 	Replica replica.Replica
 	Log     *slog.Logger
 
+	// Package forward records these, for the metrics and the health of the node.
+	Requests Requests
+	Misses   Misses
+
 	stopping  context.Context
 	beginStop context.CancelFunc
 	leaders   atomic.Int64 // holds of groups
@@ -42,8 +46,11 @@ func NewHost(ctx context.Context) (*Host, context.Context) {
 	return h, context.WithValue(ctx, hostKey{}, h)
 }
 
-// HostOf returns the host in the context of a node.
-func HostOf(ctx context.Context) *Host { return ctx.Value(hostKey{}).(*Host) }
+// HostOf returns the host in the context of a node, and nil for other contexts.
+func HostOf(ctx context.Context) *Host {
+	h, _ := ctx.Value(hostKey{}).(*Host)
+	return h
+}
 
 // Shared returns the one value that package forward keeps for a node. The first call creates it.
 func Shared[T any](h *Host, create func() T) T {
@@ -80,6 +87,9 @@ func (h *Host) Subscribe(id ID) (changed <-chan uint64, cancel func()) {
 
 // BeginStop begins the move of all groups' duties. Shards move by themselves.
 func (h *Host) BeginStop() { h.beginStop() }
+
+// IsStopping reports whether BeginStop was called.
+func (h *Host) IsStopping() bool { return h.stopping.Err() != nil }
 
 // AwaitLeaders blocks until the holds of groups are released, or ctx ends.
 func (h *Host) AwaitLeaders(ctx context.Context) { awaitZero(ctx, &h.leaders) }

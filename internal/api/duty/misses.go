@@ -1,0 +1,40 @@
+package duty
+
+import (
+	"errors"
+	"iter"
+	"sync"
+
+	"github.com/kith-go/kith/internal/net/httpstream"
+	"github.com/kith-go/kith/transport"
+)
+
+// Attempt says for which duty a node has opened a stream, and to which holder.
+type Attempt struct {
+	ID     ID
+	Holder string
+}
+
+// Misses is the set of attempts that had no answer the last time. The node's monitor repeats them, and
+// reports those that last. The zero value is ready, and safe for concurrent use.
+type Misses struct{ set sync.Map }
+
+// Record notes the result of an attempt. A refusal is an answer, too.
+func (m *Misses) Record(a Attempt, err error) {
+	_, refused := errors.AsType[*transport.RemoteError](err)
+	if err == nil || refused || errors.Is(err, transport.ErrNoHandler) || errors.Is(err, httpstream.ErrStopping) {
+		m.Forget(a)
+	} else {
+		m.set.Store(a, nil)
+	}
+}
+
+// Forget removes an attempt.
+func (m *Misses) Forget(a Attempt) { m.set.Delete(a) }
+
+// All yields the attempts in no order. The loop may call the other methods.
+func (m *Misses) All() iter.Seq[Attempt] {
+	return func(yield func(Attempt) bool) {
+		m.set.Range(func(a, _ any) bool { return yield(a.(Attempt)) })
+	}
+}
