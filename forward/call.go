@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/mutation"
 )
 
@@ -25,13 +27,13 @@ type call struct {
 	ctx    callContext
 	writer writer
 
-	users atomic.Int32 // the handler, and a hijacked connection
-	conn  atomic.Pointer[hijackedConn]
-	long  atomic.Bool // it is hijacked, or an event stream
-	begun atomic.Bool // the reply
-	cut   atomic.Bool // reads and writes fail
+	users   atomic.Int32 // the handler, and a hijacked connection
+	conn    atomic.Pointer[hijackedConn]
+	endless atomic.Bool // see Endless
+	begun   atomic.Bool // the reply
+	cut     atomic.Bool // reads and writes fail
 
-	interrupted time.Time // belongs to server.run
+	interrupted atomic.Pointer[time.Time] // when a move or a loss ended ctx
 
 	mu       sync.Mutex
 	returned bool           // the handler has, so client must not be used
@@ -50,12 +52,11 @@ func (c *call) release() {
 	}
 }
 
-// run calls the handler. It reports false if the reply must be aborted.
-func (c *call) run(w http.ResponseWriter, fields *http.Request) (complete bool) {
+// run calls the handler. If the outcome is Cut, the caller must abort the reply.
+func (c *call) run(w http.ResponseWriter, fields *http.Request) duty.Outcome {
 	s := c.server
 	if s.calls.Err() != nil && !mutation.Bug(mutation.ForwardWithoutDuty) { // since the admission
-		c.fail(w, fields, http.StatusServiceUnavailable, context.Cause(s.calls))
-		return true
+		return c.fail(w, fields, http.StatusServiceUnavailable, duty.NotDone, context.Cause(s.calls))
 	}
 
 	c.writer = writer{ResponseWriter: w, call: c}
@@ -68,20 +69,28 @@ func (c *call) run(w http.ResponseWriter, fields *http.Request) (complete bool) 
 		if panicked != nil {
 			conn.Close()
 		}
-		return true
 	case panicked == http.ErrAbortHandler:
-		return false
+		return duty.Cut
 	case c.begun.Load():
-		mayBePartial := over && !c.writer.late && !c.long.Load()
-		return panicked == nil && !c.cut.Load() && !mayBePartial
+		mayBePartial := over && !c.writer.late && !c.endless.Load()
+		if panicked != nil || c.cut.Load() || mayBePartial {
+			return duty.Cut
+		}
 	case panicked != nil:
 		w.Header()["Content-Encoding"] = encoding
-		c.fail(w, fields, http.StatusInternalServerError, errors.New("the handler has panicked"))
-	case over: // silence would become status 200
+		return c.fail(w, fields, http.StatusInternalServerError, duty.Unknown, errors.New("the handler has panicked"))
+	case over || c.interrupted.Load() != nil: // silence would become status 200
 		w.Header()["Content-Encoding"] = encoding
-		c.fail(w, fields, http.StatusGatewayTimeout, context.Cause(s.calls))
+		return c.fail(w, fields, http.StatusGatewayTimeout, duty.Unknown, cmp.Or(context.Cause(s.calls), ErrMoved))
 	}
-	return true
+	return duty.Answered
+}
+
+// seemsEndless notes that the reply is a hijacked connection or an event stream.
+func (c *call) seemsEndless() {
+	if c.server.front.isEndless == nil {
+		c.endless.Store(true)
+	}
 }
 
 func (c *call) callHandler(r *http.Request) (panicked any) {
@@ -98,16 +107,19 @@ func (c *call) callHandler(r *http.Request) (panicked any) {
 		}
 	}()
 
+	if isEndless := c.server.front.isEndless; isEndless != nil {
+		c.endless.Store(isEndless(r))
+	}
 	c.server.handler.ServeHTTP(&c.writer, r)
 	return nil
 }
 
 // fail replies in place of the handler.
-func (c *call) fail(w http.ResponseWriter, r *http.Request, status int, cause error) {
+func (c *call) fail(w http.ResponseWriter, r *http.Request, status int, outcome duty.Outcome, cause error) duty.Outcome {
 	if c.detach(); c.cut.Load() && r.ProtoMajor == 1 {
 		w.Header().Set("Connection", "close") // the deadline has spoiled the connection
 	}
-	fail(w, status, c.server.hold.ID, cause)
+	return fail(w, status, outcome, c.server.hold.ID, cause)
 }
 
 // detach ends the use of the client by cutOff: the connection may soon carry the next request.
@@ -122,15 +134,14 @@ func (c *call) detach() {
 // interrupt is a step of a drain, in which all calls may be over. It reports true once, when cutOff
 // is due.
 func (c *call) interrupt(now time.Time, over bool) bool {
-	if !over && !c.long.Load() {
+	if !over && !c.endless.Load() {
 		return false
 	}
-	if c.interrupted.IsZero() {
-		c.interrupted = now
+	if c.interrupted.CompareAndSwap(nil, &now) {
 		c.ctx.cancel(ErrMoved)
 	}
 
-	due := now.Sub(c.interrupted) >= goodbyeTime || over && c.conn.Load() != nil
+	due := now.Sub(*c.interrupted.Load()) >= goodbyeTime || over && c.conn.Load() != nil
 	return due && !c.cut.Swap(true)
 }
 

@@ -21,15 +21,20 @@
 //	504  unknown   the node or its duty was lost while the request ran
 //	500  unknown   the handler has panicked; the node logs the stack
 //	508  not-done  a handler has passed its request to a [Handler] again
+//	499  either    the client has left; this is for the log of outer middleware
 //
-// If the reply has begun by then, it is aborted, so that no client takes a part for the whole.
+// If the reply has begun by then, it is broken off, so that no client takes a part for the whole. That
+// also works behind middleware that recovers panics, if its http.ResponseWriter has an Unwrap method.
 //
 // # What a handler sees
 //
 // The method, URL, protocol, host, headers, trailers and client address are those of the original
-// request. Its TLS state, path values, parsed form and the values of its context are absent, also if
+// request. Its TLS state, path values and the values of its context are absent, also if
 // it runs directly. So routing and authentication belong inside. The context has the values of the one
 // that was passed to [Handler.Serve]. It ends when the client hangs up or the duty is lost.
+//
+// If outer middleware has parsed a form, the handler gets its values. It does not get the files of a
+// multipart form, or one with more than 5 MB of values: then a read of the body fails, and says why.
 //
 // # Design
 //

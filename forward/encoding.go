@@ -13,12 +13,12 @@ import (
 )
 
 // encodeOpening returns the header with which the entry opens a stream.
-func encodeOpening(id duty.ID, r *http.Request) transport.Header {
+func encodeOpening(id duty.ID, r *http.Request, endless bool) transport.Header {
 	h := transport.Header{"name": id.Name}
 	if id.Count != 0 {
 		h["count"], h["index"] = strconv.Itoa(id.Count), strconv.Itoa(id.Index)
 	}
-	if len(r.Header["Upgrade"]) > 0 || namesEventStream(r.Header["Accept"]) {
+	if endless || len(r.Header["Upgrade"]) > 0 || namesEventStream(r.Header["Accept"]) {
 		h["long"] = "1"
 	}
 	return h
@@ -28,6 +28,18 @@ func decodeOpening(h transport.Header) (id duty.ID, long bool, err error) {
 	count, countErr := strconv.Atoi(cmp.Or(h["count"], "0"))
 	index, indexErr := strconv.Atoi(cmp.Or(h["index"], "0"))
 	return duty.ID{Name: h["name"], Count: count, Index: index}, h["long"] != "", cmp.Or(countErr, indexErr)
+}
+
+// admission is the payload of a frameAdmitted. Release 0.9.0 sends none.
+type admission struct{ takesForms bool }
+
+func (e *encoder) admission(a admission) { e.flags(a.takesForms) }
+
+func (d *decoder) admission() (a admission) {
+	if d.rest != "" {
+		d.flags(&a.takesForms)
+	}
+	return a
 }
 
 // requestHead is the payload of a frameRequest.
@@ -120,6 +132,7 @@ func (e *encoder) request(h requestHead) {
 	e.header(r.Header)
 	e.header(r.Trailer)
 	e.header(h.replyHeader)
+	e.form(r)
 }
 
 // decoder reads a payload. After an error it returns zero values.
@@ -201,6 +214,7 @@ func (d *decoder) request() requestHead {
 	r.ProtoMajor, r.ProtoMinor, r.ContentLength = int(d.number()), int(d.number()), d.number()
 	r.TransferEncoding = d.list()
 	r.Header, r.Trailer, h.replyHeader = d.header(http.Header{}), d.header(nil), d.header(http.Header{})
+	d.form(r)
 
 	if hasPassword {
 		u.User = url.UserPassword(user, password)

@@ -2,10 +2,16 @@ package forward
 
 import (
 	"bytes"
+	"compress/gzip"
 	"encoding/hex"
+	"errors"
 	"flag"
+	"io"
+	"mime/multipart"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"reflect"
 	"strings"
@@ -22,17 +28,48 @@ func sampleHead() requestHead {
 	return requestHead{request: r, replyHeader: http.Header{"Vary": {"Origin"}}, hasBody: true, hijackable: true}
 }
 
+func headWithForm() requestHead {
+	head := sampleHead()
+	r := head.request
+	r.Form, r.PostForm = url.Values{"c": {"d", "e"}}, url.Values{"c": {"e"}}
+	r.MultipartForm = &multipart.Form{Value: r.PostForm}
+	return head
+}
+
+func TestBodyErrorsKeepTheirKind(t *testing.T) {
+	pass := func(err error) error {
+		var e encoder
+		e.bodyFailure(bodyFailure{err: err})
+		return (&decoder{rest: string(e.data)}).bodyFailure().err
+	}
+
+	for _, kind := range bodyErrorKinds {
+		sent := &net.OpError{Op: "read", Err: kind}
+		if got := pass(sent); pass(kind) != kind || !errors.Is(got, kind) || got.Error() != sent.Error() || os.IsTimeout(got) != sent.Timeout() {
+			t.Errorf("%v has become %#v", sent, got)
+		}
+	}
+}
+
 // TestFramesStay: nodes of different releases exchange them.
 func TestFramesStay(t *testing.T) {
 	var e encoder
 	e.begin(frameRequest).request(sampleHead())
-	e.begin(frameBodyError).bodyError(&http.MaxBytesError{Limit: 3})
+	e.begin(frameBodyError).bodyFailure(bodyFailure{err: &http.MaxBytesError{Limit: 3}})
 	for _, kind := range []frameKind{
 		frameAdmitted, frameData, frameEnd, frameContinue, frameStatus,
 		frameFlush, frameReadDeadline, frameWriteDeadline, frameHijack, frameAbort, frameAbandon,
 	} {
 		e.begin(kind)
 	}
+
+	// These have fields that release 0.9.0 ignores.
+	e.begin(frameAdmitted).admission(admission{takesForms: true})
+	e.begin(frameRequest).request(headWithForm())
+	for _, kind := range []error{os.ErrDeadlineExceeded, io.ErrUnexpectedEOF, gzip.ErrHeader} {
+		e.begin(frameBodyError).bodyFailure(bodyFailure{err: &readError{"text", kind}, canceled: true})
+	}
+	e.end()
 
 	const path = "testdata/frames.txt"
 	got := []byte(hex.Dump(e.data))
@@ -61,7 +98,7 @@ func TestWholeFrameCountsAsSent(t *testing.T) {
 
 func FuzzRequest(f *testing.F) {
 	var e encoder
-	e.request(sampleHead())
+	e.request(headWithForm())
 	for _, size := range []int{0, 1, 20, len(e.data) - 1, len(e.data)} {
 		f.Add(string(e.data[:size]))
 	}

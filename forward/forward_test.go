@@ -426,3 +426,31 @@ func TestHandlerCallsDrainingShard(t *testing.T) {
 		s.expect("charlie", "/", "200 <nil>")
 	})
 }
+
+// lateWriter calls before at the first use of the header, which is after the admission.
+type lateWriter struct {
+	http.ResponseWriter
+	before func()
+}
+
+func (w lateWriter) Header() http.Header { w.before(); return w.ResponseWriter.Header() }
+
+func TestDutyEndsAfterAdmission(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		node := s.Node("alpha")
+		member := sim.NoError(node.Group("site").Join(s.ctx))
+		s.wg.Go(func() {
+			s.front(node).Serve(member.Context(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+				t.Error("the request runs without the duty")
+			}))
+		})
+
+		w, leave := httptest.NewRecorder(), sync.OnceFunc(func() { member.Leave(s.ctx) })
+		sim.TakesAtMost(t, time.Second, "the refusal", func() {
+			s.front(s.Node("charlie")).ServeHTTP(lateWriter{w, leave}, httptest.NewRequest("GET", "/", nil))
+		})
+		if got := describe(w.Result(), nil); !strings.HasPrefix(got, "503 not-done") {
+			t.Error(got)
+		}
+	})
+}

@@ -12,11 +12,11 @@ import (
 type frameKind byte
 
 const (
-	frameAdmitted      frameKind = 1 + iota // to the entry; a refusal resets the stream instead
+	frameAdmitted      frameKind = 1 + iota // to the entry: an admission; a refusal resets the stream instead
 	frameRequest                            // from the entry: see encoder.request
 	frameData                               // both ways: a part of a body
 	frameEnd                                // both ways: the end of a body, and the trailers
-	frameBodyError                          // from the entry: a text, and the limit of an http.MaxBytesError or -1
+	frameBodyError                          // from the entry: a bodyFailure
 	frameContinue                           // to the entry, as are the rest: the handler reads a body that waits
 	frameStatus                             // the status, 0 for the default, and all headers
 	frameFlush                              // no payload

@@ -15,7 +15,7 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
-// ErrMoved is the cause with which the context of a WebSocket or an event stream ends when an orderly
+// ErrMoved is the cause with which the context of an [Endless] request ends when an orderly
 // move begins. Its client should connect again. Other requests get this cause if they outlast the
 // time that the move gives them.
 var ErrMoved = errors.New("kith: the leader or owner is changing")
@@ -32,22 +32,13 @@ type Handler struct {
 	keyOf func(*http.Request) string
 
 	maxWait      time.Duration
+	fixedWait    bool // maxWait is not the default
 	maxForwarded int
-	short, long  atomic.Int64 // running requests from other nodes
+	isEndless    func(*http.Request) bool // nil if the reply decides
+
+	short, long atomic.Int64 // running requests from other nodes
+	counts      *duty.Counts
 }
-
-// Option is an option of [Leader] and [Owner].
-type Option func(*Handler)
-
-// MaxWait sets how long a request waits for a node to admit it, before it gets status 503. The default
-// is twice kith.DefaultSessionTTL, which outlasts a takeover. It does not limit the handler.
-func MaxWait(d time.Duration) Option { return func(h *Handler) { h.maxWait = d } }
-
-// MaxForwarded limits the requests from other nodes that the Handler runs at a time: n that ask for
-// an upgrade or an event stream, and n others. Further ones get status 503. The default is 32,768.
-//
-// Each buffers up to 32 KiB on both nodes. Fast transfers share another 64 MiB on each node.
-func MaxForwarded(n int) Option { return func(h *Handler) { h.maxForwarded = n } }
 
 // Leader returns a Handler for the first member of a group of the node.
 func Leader(node *kith.Node, g *group.Group, options ...Option) *Handler {
@@ -67,25 +58,33 @@ func Owner(node *kith.Node, set *shard.Set, keyOf func(*http.Request) string, op
 
 func newHandler(node *kith.Node, id duty.ID, options []Option) *Handler {
 	h := &Handler{node: localNodeOf(node), id: id, maxWait: 2 * kith.DefaultSessionTTL, maxForwarded: 1 << 15}
+	h.counts = h.node.host.Requests.Of(id.Name)
 	for _, option := range options {
 		option(h)
 	}
 	return h
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP implements http.Handler. It blocks until the request has ended. If the reply is cut while
+// the client still waits for it, ServeHTTP breaks the connection and panics with http.ErrAbortHandler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	id := h.id
 	if r.Context().Value(servedKey{}) != nil {
-		fail(w, http.StatusLoopDetected, id, errors.New("the request has been forwarded already; pass the inner router to Serve"))
+		fail(w, http.StatusLoopDetected, duty.NotDone, id, errors.New("the request has been forwarded already; pass the inner router to Serve"))
 		return
 	}
 	if h.set != nil {
 		id.Index = h.set.Of(h.keyOf(r))
 	}
 
-	if h.node.serveDirectly(w, r, id) != nil {
-		h.route(w, r, id)
+	c := client{w, withCarriedForm(r)}
+	result, err := h.node.serveDirectly(c, id)
+	if err != nil {
+		result = h.route(c, id)
+	}
+
+	if h.counts[result].Add(1); result == duty.Cut {
+		h.node.abort(c)
 	}
 }
 
@@ -99,7 +98,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 //
 // When an orderly move begins or ctx ends, new requests wait for the next leader or owner. Running
 // ones get the node's DrainTimeout to finish or, in a shard that drains, half of shard.DrainTimeout.
-// The contexts of hijacked connections and event streams end at once, with [ErrMoved].
+// The contexts of [Endless] requests, by default hijacked connections and event streams, end at once,
+// with [ErrMoved].
 //
 // A quarter of a second after a move or a loss has ended its context, a request can no longer read or
 // write. A hijacked connection is closed then, even if its handler has returned; after a loss, at once.

@@ -3,6 +3,7 @@ package forward_test
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -29,27 +30,38 @@ type site struct {
 	shards  bool
 	options []forward.Option
 	outer   func(http.Handler) http.Handler // middleware for listen; may be nil
+	server  func(*http.Server)              // adjusts the servers of listen; may be nil
 
+	log     *logText // warnings of all nodes
 	ctx     context.Context
 	wg      sync.WaitGroup
 	network *memnet.Network // of HTTP, without faults
+	browser *memnet.Host
 	client  *http.Client
 }
 
 func withSite(t *testing.T, shards bool, test func(*testing.T, *site)) {
-	options := sim.Quietly()
-	options.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true } // saves the handshakes
+	withConfiguredSite(t, shards, func(*kith.Config) {}, test)
+}
+
+func withConfiguredSite(t *testing.T, shards bool, configure func(*kith.Config), test func(*testing.T, *site)) {
+	options, log := sim.Quietly(), new(logText)
+	options.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	options.Configure = func(_ string, cfg *kith.Config) {
+		cfg.Key, cfg.Insecure = "", true // saves the handshakes
+		configure(cfg)
+	}
 
 	kithtest.Virtual(t, 3, options, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
 		ctx, cancel := context.WithCancel(t.Context())
-		s := &site{Cluster: c, t: t, shards: shards, ctx: ctx, network: memnet.New(1)}
+		s := &site{Cluster: c, t: t, shards: shards, log: log, ctx: ctx, network: memnet.New(1)}
 		defer s.network.Close()
 		defer s.wg.Wait()
 		defer cancel()
 
-		browser := s.network.Host(netip.MustParseAddr("10.9.9.9"))
-		dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return browser.Dial(ctx, addr) }
+		s.browser = s.network.Host(netip.MustParseAddr("10.9.9.9"))
+		dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return s.browser.Dial(ctx, addr) }
 		s.client = &http.Client{Transport: &http.Transport{DialContext: dial}}
 		defer s.client.CloseIdleConnections()
 		test(t, s)
@@ -59,6 +71,11 @@ func withSite(t *testing.T, shards bool, test func(*testing.T, *site)) {
 func forBothDuties(t *testing.T, test func(*testing.T, *site)) {
 	t.Run("leader", func(t *testing.T) { withSite(t, false, test) })
 	t.Run("owner", func(t *testing.T) { withSite(t, true, test) })
+}
+
+func forBothProtocols(t *testing.T, test func(*testing.T, *site)) {
+	t.Run("HTTP1", func(t *testing.T) { withSite(t, false, test) })
+	t.Run("HTTP2", func(t *testing.T) { withSite(t, false, func(t *testing.T, s *site) { s.useHTTP2(); test(t, s) }) })
 }
 
 func (s *site) front(node *kith.Node) *forward.Handler {
@@ -71,14 +88,61 @@ func (s *site) front(node *kith.Node) *forward.Handler {
 // listen makes nodes take requests.
 func (s *site) listen(names ...string) {
 	for _, name := range names {
-		ln := sim.NoError(s.network.Host(s.Addr(name)).Listen(s.ctx, s.Addr(name).String()+":80"))
-		server := &http.Server{Handler: s.front(s.Node(name))}
-		if s.outer != nil {
-			server.Handler = s.outer(server.Handler)
-		}
-		s.wg.Go(func() { server.Serve(ln) })
-		context.AfterFunc(s.ctx, func() { server.Close() })
+		s.listenWith(name, s.front(s.Node(name)))
 	}
+}
+
+func (s *site) listenWith(name string, h http.Handler) {
+	if s.outer != nil {
+		h = s.outer(h)
+	}
+	server := &http.Server{Handler: h, Protocols: new(http.Protocols), ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
+	if s.server != nil {
+		s.server(server)
+	}
+
+	ln := sim.NoError(s.network.Host(s.Addr(name)).Listen(s.ctx, s.Addr(name).String()+":80"))
+	s.wg.Go(func() { server.Serve(ln) })
+	context.AfterFunc(s.ctx, func() { server.Close() })
+}
+
+// useHTTP2 must precede the first request.
+func (s *site) useHTTP2() {
+	protocols := new(http.Protocols)
+	protocols.SetUnencryptedHTTP2(true)
+	s.client.Transport.(*http.Transport).Protocols = protocols
+}
+
+// ways are the nodes of serveAllWays.
+var ways = []struct{ name, node string }{{"bare", "bravo"}, {"local", "alpha"}, {"forwarded", "charlie"}}
+
+// serveAllWays serves h without kith, with the duty, and after a hop.
+func (s *site) serveAllWays(h http.HandlerFunc) {
+	s.listenWith("bravo", h)
+	s.listen(entries...)
+	s.serve("alpha", h)
+}
+
+// compare checks that try has the same result in all ways.
+func (s *site) compare(want string, try func(node string) string) {
+	s.t.Helper()
+	for _, way := range ways {
+		if got := try(way.node); got != want {
+			s.t.Errorf("%s: got %q, want %q", way.name, got, want)
+		}
+	}
+}
+
+func (s *site) url(name, path string) string { return "http://" + s.Addr(name).String() + path }
+
+// dial connects to a node's server, and sends text.
+func (s *site) dial(name, text string) net.Conn {
+	conn := sim.NoError(s.browser.Dial(s.ctx, s.Addr(name).String()+":80"))
+	context.AfterFunc(s.ctx, func() { conn.Close() })
+	io.WriteString(conn, text)
+	return conn
 }
 
 // work makes a node compete for the duty. The first one gets it.
@@ -103,7 +167,7 @@ func (s *site) serve(name string, h http.HandlerFunc) (stop func()) {
 
 // open sends a POST with the body "body", and with pairs of header names and values.
 func (s *site) open(ctx context.Context, name, path string, header ...string) (*http.Response, error) {
-	r := sim.NoError(http.NewRequestWithContext(ctx, "POST", "http://"+s.Addr(name).String()+path, strings.NewReader("body")))
+	r := sim.NoError(http.NewRequestWithContext(ctx, "POST", s.url(name, path), strings.NewReader("body")))
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
@@ -155,4 +219,43 @@ func upgrade(w http.ResponseWriter, r *http.Request) net.Conn {
 func beginEvents(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.(http.Flusher).Flush()
+}
+
+// logText collects a log.
+type logText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *logText) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *logText) count(phrase string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), phrase)
+}
+
+// sealedWriter is the writer of a middleware that hides the connection.
+type sealedWriter struct{ http.ResponseWriter }
+
+func (w sealedWriter) Flush() { w.ResponseWriter.(http.Flusher).Flush() }
+
+// oldWriter is the writer of a middleware that predates http.ResponseController.
+type oldWriter struct {
+	sealedWriter
+	http.Hijacker
+}
+
+// recovering returns middleware that swallows all panics, and wraps the writer.
+func recovering(wrap func(http.ResponseWriter) http.ResponseWriter) func(http.Handler) http.Handler {
+	return func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			defer func() { recover() }()
+			next.ServeHTTP(wrap(w), r)
+		})
+	}
 }

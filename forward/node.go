@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/duty"
@@ -19,6 +21,8 @@ type localNode struct {
 	*kith.Node
 	host    *duty.Host
 	buffers bufferPool
+	drains  drains
+	warned  atomic.Pointer[time.Time] // about middleware
 	// httpServer is in the contexts of requests. It shows handlers that their panics are recovered.
 	httpServer http.Server
 
@@ -81,15 +85,32 @@ func (n *localNode) admit(ctx context.Context, id duty.ID, client deadlines) *ca
 	return nil
 }
 
-// serveDirectly runs a request on this node, or returns errNotServed.
-func (n *localNode) serveDirectly(w http.ResponseWriter, r *http.Request, id duty.ID) error {
-	c := n.admit(r.Context(), id, http.NewResponseController(w))
+// refusal says why this node has not admitted a request.
+func (n *localNode) refusal(id duty.ID) error {
+	if n.host.IsStopping() || n.drains.has(id) {
+		return errDraining
+	}
+	return errNotServed
+}
+
+// serveDirectly runs a request on this node, or returns the refusal.
+func (n *localNode) serveDirectly(from client, id duty.ID) (duty.Outcome, error) {
+	c := n.admit(from.r.Context(), id, http.NewResponseController(from.w))
 	if c == nil {
-		return errNotServed
+		return duty.NotDone, n.refusal(id)
 	}
 	defer c.release()
 
-	complete := c.run(w, &http.Request{ // the fields that a hop carries
+	result := c.run(from.w, carriedFields(from.r))
+	if result == duty.Answered && c.conn.Load() == nil && from.r.Context().Err() == context.Canceled {
+		result = duty.HungUp
+	}
+	return result, nil
+}
+
+// carriedFields returns the fields of r that a hop carries.
+func carriedFields(r *http.Request) *http.Request {
+	return &http.Request{
 		Method:           r.Method,
 		URL:              r.URL,
 		Proto:            r.Proto,
@@ -101,12 +122,11 @@ func (n *localNode) serveDirectly(w http.ResponseWriter, r *http.Request, id dut
 		TransferEncoding: r.TransferEncoding,
 		Close:            r.Close,
 		Host:             r.Host,
+		Form:             r.Form,
+		PostForm:         r.PostForm,
+		MultipartForm:    r.MultipartForm,
 		Trailer:          r.Trailer,
 		RemoteAddr:       r.RemoteAddr,
 		RequestURI:       r.RequestURI,
-	})
-	if !complete {
-		abort(r)
 	}
-	return nil
 }

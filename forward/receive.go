@@ -7,8 +7,8 @@ import (
 	"io"
 	"net/http"
 	"sync"
-	"sync/atomic"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -33,7 +33,7 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 
 	c := n.admit(ctx, id, stream)
 	if c == nil {
-		return errNotServed
+		return n.refusal(id)
 	}
 	release := sync.OnceFunc(c.release)
 	defer release()
@@ -49,15 +49,15 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	}
 
 	w := &streamWriter{stream: stream, buffers: &n.buffers}
-	if err := w.accept(); err != nil {
+	if err := w.accept(&c.ctx); err != nil {
 		return err
 	}
-	complete := c.run(w, w.head.request)
+	result := c.run(w, w.head.request)
 	release() // the rest does not need the duty
 
 	conn := c.conn.Load()
 	if conn == nil {
-		return w.finish(complete)
+		return w.finish(result != duty.Cut)
 	}
 	select {
 	case <-conn.closed:
@@ -66,23 +66,26 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	return conn.Close()
 }
 
-// accept reports the admission, and reads the request.
-func (w *streamWriter) accept() error {
-	if err := sendSignal(w.stream, frameAdmitted); err != nil {
+// accept reports the admission, and reads the request, which will have the context ctx.
+func (w *streamWriter) accept(ctx *callContext) error {
+	w.frame(frameAdmitted).admission(admission{takesForms: true})
+	if err := w.send(); err != nil {
 		return err
 	}
 
-	body := &streamBody{stream: w.stream, frames: frameReader{r: w.stream}}
+	body := &streamBody{stream: w.stream, frames: frameReader{r: w.stream}, ctx: ctx}
 	if kind, err := body.frames.next(); err != nil || kind != frameRequest {
 		return cmp.Or(err, errMalformed)
 	}
 	d := body.frames.fields()
-	w.head = d.request()
+	w.head, w.body = d.request(), body
 
 	r := w.head.request
-	if r.Body = http.NoBody; w.head.hasBody {
-		body.trailer, body.waits, body.paced = r.Trailer, w.head.bodyWaits, w.head.bodyPaced
-		r.Body, w.body = body, body
+	body.trailer, body.http1 = r.Trailer, r.ProtoMajor == 1
+	body.waits, body.paced = w.head.bodyWaits, w.head.bodyPaced
+	if r.Body = body; !w.head.hasBody {
+		r.Body, body.err = http.NoBody, io.EOF
+		body.spent.Store(true)
 	}
 	return d.err
 }
@@ -91,72 +94,4 @@ func (w *streamWriter) accept() error {
 func sendSignal(w io.Writer, kind frameKind) error {
 	_, err := w.Write([]byte{byte(kind), 0, 0, 0, 0})
 	return err
-}
-
-// streamBody is the body of a request from another node.
-type streamBody struct {
-	stream  io.Writer
-	frames  frameReader
-	trailer http.Header
-	waits   bool // for a frameContinue
-	paced   bool // before each frame
-	err     error
-	closed  atomic.Bool
-}
-
-func (b *streamBody) Read(p []byte) (n int, _ error) {
-	if b.closed.Load() {
-		return 0, http.ErrBodyReadAfterClose
-	}
-
-	for b.err == nil && b.frames.left == 0 {
-		b.err = b.next()
-	}
-	if b.err == nil {
-		n, b.err = b.frames.Read(p)
-	}
-	return n, b.err
-}
-
-func (b *streamBody) Close() error {
-	b.closed.Store(true)
-	return nil
-}
-
-// next begins the next frame with data, or returns how the body has ended.
-func (b *streamBody) next() error {
-	if b.waits {
-		b.waits = b.paced
-		if err := sendSignal(b.stream, frameContinue); err != nil {
-			return err
-		}
-	}
-
-	kind, err := b.frames.next()
-	if err != nil && b.paced {
-		_ = sendSignal(b.stream, frameAbandon)
-	}
-	if err != nil || kind == frameData {
-		return err
-	}
-
-	switch d := b.frames.fields(); kind {
-	case frameEnd:
-		d.header(b.trailer)
-		return cmp.Or(d.err, io.EOF)
-	case frameBodyError:
-		return d.bodyError()
-	}
-	return errMalformed
-}
-
-// discard skips the rest of the body.
-func (b *streamBody) discard() error {
-	for b.err == nil {
-		b.err = b.next()
-	}
-	if b.err == io.EOF {
-		return nil
-	}
-	return b.err
 }

@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -19,10 +21,12 @@ type relay struct {
 	*attempts
 	stream   *transport.Stream
 	frames   frameReader
-	keepOpen func() bool // detaches the stream from the request's context
-	upload   *upload     // nil without a body
+	ended    context.Context // see httpstream.WithEnd
+	keepOpen func() bool     // detaches the stream from the request's context
+	upload   *upload         // nil without a body
 
 	begun    bool // the reply
+	refused  bool // the client's writer has failed
 	complete bool // the handler has returned
 }
 
@@ -30,7 +34,7 @@ type relay struct {
 func (x *relay) reset() { _ = x.stream.CloseWithError(errHungUp) }
 
 func (x *relay) close() {
-	if x.keepOpen(); x.complete {
+	if x.complete {
 		_ = x.stream.Close()
 	} else {
 		x.reset()
@@ -42,55 +46,102 @@ func (x *relay) close() {
 }
 
 // run sends an admitted request and replies to it. It returns an error only if the request is untouched.
-func (x *relay) run() error {
-	if err := x.sendRequest(); err != nil {
-		return err
+func (x *relay) run(admitted admission) error {
+	e := x.node.buffers.get()
+	head := x.encodeRequest(e, admitted)
+	if head.hasBody {
+		x.upload = newUpload(x, head.bodyPaced)
 	}
 
-	err := x.copyReply()
-	switch {
+	upload := x.upload
+	x.keepOpen = context.AfterFunc(x.r.Context(), func() {
+		if upload != nil {
+			wakeup.Sleep(x.ended, upload.answerTime())
+		}
+		x.reset()
+	})
+	defer x.keepOpen()
+
+	err := e.send(x.stream)
+	if x.node.buffers.put(e); err != nil {
+		return err
+	}
+	if head.hasBody && !head.bodyWaits {
+		x.upload.start()
+	}
+	if x.endless {
+		x.endHop() // Leave does not wait for it
+	}
+
+	x.outcome = duty.Answered
+	switch err := x.copyReply(); {
 	case err == nil:
 	case x.begun || err == http.ErrAbortHandler:
-		abort(x.r)
+		x.outcome = x.endPartialReply()
 	case mutation.Bug(mutation.ForwardRepeated):
 		return err
 	case mutation.Bug(mutation.ForwardDeniesRun):
-		fail(x.w, http.StatusServiceUnavailable, x.id, err)
+		fail(x.w, http.StatusServiceUnavailable, duty.NotDone, x.id, err)
 	default:
-		err = cmp.Or(context.Cause(x.r.Context()), bareCause(err))
-		x.abandonRead()
-		x.beginReply()
-		fail(x.w, http.StatusGatewayTimeout, x.id, fmt.Errorf("%s has not replied: %w", x.stream.Peer(), err))
+		x.outcome = x.replaceReply(err)
 	}
 	return nil
 }
 
-func (x *relay) sendRequest() error {
+// encodeRequest adds the frameRequest to an empty encoder.
+func (x *relay) encodeRequest(e *encoder, admitted admission) requestHead {
 	r := x.r
 	head := requestHead{
 		request:     r,
 		replyHeader: x.w.Header(),
 		hasBody:     r.Body != nil && r.Body != http.NoBody,
 		bodyWaits:   len(r.Header["Expect"]) > 0, // the first read sends status 100
-		hijackable:  canHijack(x.w),
+		hijackable:  x.canHijack(),
 	}
 	if head.hasBody && !isServersOwn(r.Body) {
 		head.bodyWaits, head.bodyPaced = true, true
 	}
 
-	e := x.node.buffers.get()
-	defer x.node.buffers.put(e)
 	e.begin(frameRequest).request(head)
-	if err := e.send(x.stream); err != nil {
-		return err
+	if r.Form != nil && (!admitted.takesForms || len(e.data) > maxPayload) {
+		x.r, *e = withFormInBody(r), encoder{data: e.data[:0]}
+		return x.encodeRequest(e, admitted)
 	}
+	return head
+}
 
-	if head.hasBody {
-		if x.upload = (&upload{relay: x, paced: head.bodyPaced}); !head.bodyWaits {
-			x.upload.start()
-		}
+// endPartialReply returns HungUp if the reply needs no abort, because no client can take it for whole.
+func (x *relay) endPartialReply() duty.Outcome {
+	if !x.refused && !x.hasLeft() {
+		return duty.Cut
 	}
-	return nil
+	if x.breakOff() || x.refused || x.endless {
+		return duty.HungUp
+	}
+	return duty.Cut // the connection is hidden, so hasLeft may be wrong
+}
+
+// replaceReply answers for a handler whose reply has not arrived.
+func (x *relay) replaceReply(cause error) duty.Outcome {
+	cause = cmp.Or(context.Cause(x.r.Context()), bareCause(cause))
+	timedOut := x.upload != nil && x.upload.timedOut.Load() && x.r.ProtoMajor == 1 // looks like a hang-up
+	left := !timedOut && x.hasLeft()
+	x.abandonRead()
+	x.beginReply()
+
+	if left {
+		fail(x.w, statusHungUp, duty.Unknown, x.id, errHungUp)
+		return duty.HungUp
+	}
+	return fail(x.w, http.StatusGatewayTimeout, duty.Unknown, x.id, fmt.Errorf("%s has not replied: %w", x.stream.Peer(), cause))
+}
+
+// seemsEndless notes that the reply is a hijacked connection or an event stream.
+func (x *relay) seemsEndless() {
+	if x.front.isEndless == nil {
+		x.endless = true
+		x.endHop()
+	}
 }
 
 func (x *relay) copyReply() error {
@@ -110,6 +161,7 @@ func (x *relay) copyReply() error {
 			if err = control.Flush(); errors.Is(err, http.ErrNotSupported) {
 				err = nil
 			}
+			x.refused = err != nil
 		case frameContinue:
 			if x.upload != nil {
 				x.upload.start()
@@ -117,9 +169,11 @@ func (x *relay) copyReply() error {
 		case frameAbandon:
 			x.abandonRead()
 		case frameReadDeadline:
-			err = x.copyDeadline(control.SetReadDeadline)
+			if x.upload != nil {
+				x.upload.liftDeadline()
+			}
 		case frameWriteDeadline:
-			err = x.copyDeadline(control.SetWriteDeadline)
+			err = x.copyWriteDeadline()
 		case frameHijack:
 			return x.tunnel()
 		case frameEnd:
@@ -138,15 +192,10 @@ func (x *relay) copyReply() error {
 	}
 }
 
-// abandonRead ends a paced read. That may end the request's context, so the handler gets time to reply.
 func (x *relay) abandonRead() {
-	if x.upload == nil {
-		return
+	if x.upload != nil {
+		x.upload.abandon()
 	}
-
-	x.keepOpen()
-	x.upload.abandon()
-	x.keepOpen = context.AfterFunc(x.r.Context(), func() { time.AfterFunc(readDeadlineLag, x.reset) })
 }
 
 func (x *relay) copyStatus() error {
@@ -162,7 +211,10 @@ func (x *relay) copyStatus() error {
 		return d.err
 	}
 	if namesEventStream(header["Content-Type"]) {
-		x.endHop() // Leave does not wait for it
+		x.seemsEndless()
+	}
+	if status >= http.StatusInternalServerError {
+		x.outcome = outcomeOf(header)
 	}
 
 	if !isInformational(status) {
@@ -186,23 +238,26 @@ func (x *relay) copyData() error {
 
 	for buffer := e.data[:bufferSize]; x.frames.left > 0; {
 		n, err := x.frames.Read(buffer)
-		if err == nil {
-			_, err = x.w.Write(buffer[:n])
+		if err != nil {
+			return err
 		}
+
+		_, err = x.w.Write(buffer[:n])
 		if err != nil && !errors.Is(err, http.ErrBodyNotAllowed) && !errors.Is(err, http.ErrContentLength) {
+			x.refused = true
 			return err
 		}
 	}
 	return nil
 }
 
-func (x *relay) copyDeadline(set func(time.Time) error) error {
+func (x *relay) copyWriteDeadline() error {
 	d := x.frames.fields()
 	var deadline time.Time
 	if left := d.number(); left != 0 {
 		deadline = time.Now().Add(time.Duration(left))
 	}
 
-	_ = set(deadline) // the stream has the deadline, too
+	_ = http.NewResponseController(x.w).SetWriteDeadline(deadline) // the stream has the deadline, too
 	return d.err
 }

@@ -1,11 +1,11 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith"
@@ -34,38 +34,51 @@ var (
 
 // attempts is a request that this node has not admitted at once.
 type attempts struct {
-	node     *localNode
-	w        http.ResponseWriter
-	r        *http.Request
-	id       duty.ID
-	deadline time.Time
-	endHop   func()
+	client
+	front   *Handler
+	node    *localNode
+	id      duty.ID
+	wait    wait
+	endHop  func()
+	endless bool         // see Endless
+	outcome duty.Outcome // of the attempt that was admitted
 }
 
 // route makes attempts until a node admits the request, or answers 503.
-func (h *Handler) route(w http.ResponseWriter, r *http.Request, id duty.ID) {
-	endHop, ok := h.node.host.BeginHop()
-	if !ok {
-		fail(w, http.StatusServiceUnavailable, id, errLeaving)
-		return
-	}
-	defer endHop()
+func (h *Handler) route(c client, id duty.ID) duty.Outcome {
+	a := &attempts{client: c, front: h, node: h.node, id: id, wait: h.newWait(c.r)}
+	a.endless = h.isEndless != nil && h.isEndless(carriedFields(c.r))
 
-	a := &attempts{node: h.node, w: w, r: r, id: id, deadline: time.Now().Add(h.maxWait), endHop: endHop}
+	switch err := a.run(); {
+	case err == nil:
+		return a.outcome
+	case c.hasLeft():
+		fail(c.w, statusHungUp, duty.NotDone, id, errHungUp)
+		return duty.HungUp
+	default:
+		return fail(c.w, http.StatusServiceUnavailable, duty.NotDone, id, err)
+	}
+}
+
+// run returns an error only if the request is untouched.
+func (a *attempts) run() error {
+	var ok bool
+	if a.endHop, ok = a.node.host.BeginHop(); !ok {
+		return errLeaving
+	}
+	defer a.endHop()
+
 	err := a.try()
-	if err != nil && h.set != nil {
-		if _, mistake := h.set.Owner(""); errors.Is(mistake, shard.ErrCount) || errors.Is(mistake, shard.ErrInvalid) {
-			fail(w, http.StatusServiceUnavailable, id, bareCause(mistake))
-			return
+	if set := a.front.set; err != nil && set != nil {
+		if _, mistake := set.Owner(""); errors.Is(mistake, shard.ErrCount) || errors.Is(mistake, shard.ErrInvalid) {
+			return bareCause(mistake)
 		}
 	}
 
 	if mayRetry(err) {
-		err = a.retry()
+		return a.retry()
 	}
-	if err != nil {
-		fail(w, http.StatusServiceUnavailable, id, err)
-	}
+	return err
 }
 
 func mayRetry(err error) bool {
@@ -82,7 +95,8 @@ func (a *attempts) retry() error {
 		if !errors.Is(err, errNoHandler) {
 			hadHandler = time.Now()
 		}
-		left := time.Until(a.deadline)
+		a.wait.note(transport.CodeOf(err) == codeDraining || errors.Is(err, httpstream.ErrStopping))
+		left := time.Until(a.wait.deadline)
 		if !mayRetry(err) || left <= 0 || time.Since(hadHandler) >= noHandlerWait {
 			return err
 		}
@@ -108,7 +122,7 @@ func (a *attempts) try() error {
 	case holder == "":
 		return errNoHolder
 	case holder == a.node.Name():
-		err = a.node.serveDirectly(a.w, a.r, a.id)
+		a.outcome, err = a.node.serveDirectly(a.client, a.id)
 	default:
 		err = a.hop(holder)
 	}
@@ -135,43 +149,58 @@ func bareCause(err error) error {
 
 // hop asks another node to admit the request, and then relays it.
 func (a *attempts) hop(holder string) error {
-	ctx, cancel := context.WithCancelCause(a.r.Context())
-	defer cancel(nil)
-
-	var settled atomic.Bool // the wait for the admission is over
-	defer settled.Store(true)
-	timer := a.watchSilence(holder, &settled, cancel)
-	defer timer.Stop()
-
-	stream, err := a.node.OpenStream(ctx, holder, httpstream.Subject, transport.FailFast(), transport.WithHeader(encodeOpening(a.id, a.r)))
+	x := &relay{attempts: a}
+	admitted, err := x.open(holder)
+	a.node.host.Misses.Record(duty.Attempt{ID: a.id, Holder: holder}, err)
 	if err != nil {
 		return err
 	}
 
-	x := &relay{attempts: a, frames: frameReader{r: stream}, stream: stream}
-	x.keepOpen = context.AfterFunc(ctx, x.reset)
 	defer x.close()
-
-	kind, err := x.frames.next()
-	timer.Stop()
-	switch {
-	case settled.Swap(true):
-		return errSilent
-	case err != nil:
-		return err
-	case kind != frameAdmitted:
-		return errMalformed
-	}
-	return x.run()
+	return x.run(admitted)
 }
 
-// watchSilence cancels an attempt that is not settled when the time is up or the duty has moved.
-func (a *attempts) watchSilence(holder string, settled *atomic.Bool, cancel context.CancelCauseFunc) *time.Timer {
+// open opens the stream, and waits for the admission.
+func (x *relay) open(holder string) (admission, error) {
+	ctx, cancel := context.WithCancelCause(x.r.Context())
+	defer cancel(nil)
+	defer x.watchSilence(ctx, cancel, holder, x.wait.deadline).Stop()
+
+	opening, ended := httpstream.WithEnd(ctx)
+	header := transport.WithHeader(encodeOpening(x.id, x.r, x.endless))
+	stream, err := x.node.OpenStream(opening, holder, httpstream.Subject, transport.FailFast(), header)
+	if err != nil {
+		return admission{}, err
+	}
+	x.stream, x.frames.r, x.ended = stream, stream, ended
+
+	keepOpen := context.AfterFunc(ctx, x.reset)
+	admitted, err := x.readAdmission()
+	if !keepOpen() {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		x.reset()
+	}
+	return admitted, err
+}
+
+func (x *relay) readAdmission() (admission, error) {
+	if kind, err := x.frames.next(); err != nil || kind != frameAdmitted {
+		return admission{}, cmp.Or(err, errMalformed)
+	}
+
+	d := x.frames.fields()
+	admitted := d.admission()
+	return admitted, d.err
+}
+
+// watchSilence cancels the wait for an admission when the time is up or the duty has moved.
+func (a *attempts) watchSilence(ctx context.Context, cancel context.CancelCauseFunc, holder string, deadline time.Time) *time.Timer {
 	return time.AfterFunc(silencePoll, func() {
-		current, _ := a.node.host.Holder(a.id)
-		if current == holder && time.Now().Before(a.deadline) && !settled.Load() {
-			a.watchSilence(holder, settled, cancel)
-		} else if !settled.Swap(true) {
+		if current, _ := a.node.host.Holder(a.id); current == holder && time.Now().Before(deadline) && ctx.Err() == nil {
+			a.watchSilence(ctx, cancel, holder, deadline)
+		} else {
 			cancel(errSilent)
 		}
 	})

@@ -123,8 +123,12 @@ func (s *server) run() {
 	case <-s.calls.Done():
 	}
 
-	if s.front.set == nil || s.ctx.Err() != nil { // a shard that drains has its own limit
-		defer time.AfterFunc(s.front.node.DrainTimeout(), func() { s.endCalls(ErrMoved) }).Stop()
+	node := s.front.node
+	if s.front.set != nil && s.ctx.Err() == nil { // a shard that drains has its own limit
+		node.drains.begin(s.hold.Owned, s.hold.ID)
+	} else {
+		node.drains.begin(s.calls, s.hold.ID)
+		defer time.AfterFunc(node.DrainTimeout(), func() { s.endCalls(ErrMoved) }).Stop()
 	}
 
 	var cuts sync.WaitGroup // closing a connection can block

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,8 +14,8 @@ import (
 const (
 	// sendSize is how many bytes of a reply are sent without a Flush, as in package http.
 	sendSize = 4 << 10
-	// readDeadlineLag lets the handler answer a read that has timed out, before the entry's server ends
-	// the request for it.
+	// readDeadlineLag lets the handler answer a read that has timed out, before an entry of release 0.9.0
+	// ends the request for it.
 	readDeadlineLag = time.Second
 )
 
@@ -25,7 +24,7 @@ type streamWriter struct {
 	stream  *transport.Stream
 	buffers *bufferPool
 	head    requestHead
-	body    *streamBody // nil without one
+	body    *streamBody
 
 	pending *encoder // nil if all is sent
 	begun   bool
@@ -92,7 +91,11 @@ func (w *streamWriter) FlushError() error {
 func (w *streamWriter) EnableFullDuplex() error { return nil }
 
 func (w *streamWriter) SetReadDeadline(t time.Time) error {
-	_ = w.stream.SetReadDeadline(t)
+	if w.hijacked.Load() {
+		return w.stream.SetReadDeadline(t)
+	}
+
+	w.body.setDeadline(t)
 	if !t.IsZero() {
 		t = t.Add(readDeadlineLag)
 	}
@@ -132,13 +135,12 @@ func (w *streamWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if !w.head.hijackable {
 		return nil, nil, http.ErrNotSupported
 	}
-	if w.body != nil {
-		if err := w.body.discard(); err != nil {
-			return nil, nil, err
-		}
+	if err := w.body.discard(); err != nil {
+		return nil, nil, err
 	}
 
 	w.hijacked.Store(true)
+	w.body.stopExpiry()
 	_ = w.stream.SetDeadline(time.Time{})
 	w.frame(frameHijack)
 	if err := w.send(); err != nil {
@@ -146,13 +148,13 @@ func (w *streamWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	}
 	w.err = http.ErrHijacked
 
-	conn := clientConn{w.stream, w.head.request.RemoteAddr}
+	conn := &clientConn{Conn: w.stream, stream: w.stream, client: w.head.request.RemoteAddr}
 	return conn, bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn)), nil
 }
 
 // finish sends the end of the reply.
 func (w *streamWriter) finish(complete bool) error {
-	if !complete {
+	if w.body.stopExpiry(); !complete {
 		w.frame(frameAbort)
 		return w.send()
 	}
@@ -167,17 +169,4 @@ func (w *streamWriter) finish(complete bool) error {
 	w.WriteHeader(0)
 	w.frame(frameEnd).header(trailers)
 	return w.send()
-}
-
-// clientConn is a stream with the address of the client.
-type clientConn struct {
-	net.Conn
-	client string
-}
-
-func (c clientConn) RemoteAddr() net.Addr {
-	if addr, err := netip.ParseAddrPort(c.client); err == nil {
-		return net.TCPAddrFromAddrPort(addr)
-	}
-	return c.Conn.RemoteAddr()
 }

@@ -1,40 +1,94 @@
 package forward
 
 import (
+	"context"
+	"errors"
 	"io"
+	"net"
 	"net/http"
+	"net/netip"
 	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/transport"
 )
 
 // idleBuffer is the size of the buffer with which each direction of a tunnel waits.
 const idleBuffer = 1 << 10
 
-func canHijack(w http.ResponseWriter) bool {
-	for {
-		switch inner := w.(type) {
-		case http.Hijacker:
-			return true
-		case interface{ Unwrap() http.ResponseWriter }:
-			w = inner.Unwrap()
-		default:
-			return false
-		}
+// How long each write to the client may take once the stream has ended.
+const (
+	closedLinger  = 30 * time.Second // the handler has written all that it meant to
+	droppedLinger = time.Second
+)
+
+var errDropped = errors.New("the handler has dropped the connection")
+
+// clientConn is the handler's end of a tunnel.
+type clientConn struct {
+	net.Conn
+	stream     *transport.Stream // the same
+	client     string            // its address
+	unfinished atomic.Bool       // the last write has failed, or is in progress
+}
+
+func (c *clientConn) RemoteAddr() net.Addr {
+	if addr, err := netip.ParseAddrPort(c.client); err == nil {
+		return net.TCPAddrFromAddrPort(addr)
 	}
+	return c.Conn.RemoteAddr()
+}
+
+func (c *clientConn) Write(p []byte) (int, error) {
+	c.unfinished.Store(true)
+	n, err := c.Conn.Write(p)
+	c.unfinished.Store(err != nil)
+	return n, err
+}
+
+func (c *clientConn) Close() error {
+	if c.unfinished.Load() {
+		_ = c.stream.CloseWithError(errDropped)
+	}
+	return c.Conn.Close()
+}
+
+// lingeringWriter is the entry's end of a tunnel. It gives up on a client that does not read the rest of
+// a stream that has ended.
+type lingeringWriter struct {
+	conn  net.Conn
+	ended context.Context
+}
+
+func (w lingeringWriter) Write(p []byte) (int, error) {
+	if w.ended.Err() != nil {
+		w.limit()
+	}
+	return w.conn.Write(p)
+}
+
+func (w lingeringWriter) limit() {
+	linger := droppedLinger
+	if context.Cause(w.ended) == io.EOF {
+		linger = closedLinger
+	}
+	_ = w.conn.SetWriteDeadline(time.Now().Add(linger))
 }
 
 // tunnel joins the client's connection and the stream, until the stream ends.
 func (x *relay) tunnel() error {
+	x.keepOpen()
 	if x.upload != nil {
 		x.upload.stop() // the other node has read all of it
 		x.upload = nil
 	}
 
-	x.keepOpen()
 	conn, buffers, err := http.NewResponseController(x.w).Hijack()
 	if err != nil {
 		return err
 	}
-	x.endHop() // Leave does not wait for it
+	x.seemsEndless()
 
 	var up sync.WaitGroup
 	up.Go(func() {
@@ -46,7 +100,9 @@ func (x *relay) tunnel() error {
 		}
 	})
 
-	_ = x.node.buffers.copy(conn, x.stream)
+	down := lingeringWriter{conn, x.ended}
+	defer context.AfterFunc(x.ended, down.limit)()
+	_ = x.node.buffers.copy(down, x.stream)
 	_ = conn.Close()
 	x.reset()
 	up.Wait()

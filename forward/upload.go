@@ -1,10 +1,12 @@
 package forward
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"reflect"
 	"sync/atomic"
 	"time"
@@ -17,20 +19,63 @@ const (
 	discardTimeout = 30 * time.Second
 )
 
+// How long the handler has for its answer, after a failed read has ended the request's context.
+const (
+	timeoutAnswerTime = 30 * time.Second // the client probably waits
+	failureAnswerTime = time.Second      // the client has probably left
+)
+
 // upload copies the body of a request to its stream, also while the reply is written.
 //
 // A body that middleware has wrapped may use the reply's writer, as http.MaxBytesReader does. Its upload
 // is paced: it reads only while the handler does, and so not while that writes.
 type upload struct {
-	relay     *relay
-	paced     bool
-	abandoned bool
+	relay   *relay
+	request *http.Request
+	paced   bool
+	lifted  bool // the server's read deadline
 
 	// These belong to the latest copy, and are nil before start.
 	read chan struct{} // closed when its last read has returned
 	done chan struct{} // closed when it has sent the result
 
 	complete atomic.Bool // the body has ended or failed
+	timedOut atomic.Bool // a read, here or in the handler
+	result   chan error  // gets io.EOF or the failure
+}
+
+func newUpload(x *relay, paced bool) *upload {
+	return &upload{relay: x, request: x.r, paced: paced, result: make(chan error, 1)}
+}
+
+// answerTime returns how long the stream stays open after the request's context has ended. With HTTP/1,
+// a failed read ends that context, and the handler can still answer. Call it once.
+func (u *upload) answerTime() time.Duration {
+	if r := u.request; r.ProtoMajor != 1 || context.Cause(r.Context()) != context.Canceled {
+		return 0
+	}
+
+	failed := false
+	select {
+	case err := <-u.result:
+		failed = err != io.EOF
+	case <-u.relay.ended.Done():
+	case <-time.After(reasonLag):
+	}
+
+	switch {
+	case u.timedOut.Load():
+		return timeoutAnswerTime
+	case failed:
+		return failureAnswerTime
+	}
+	return 0
+}
+
+// liftDeadline removes the server's read deadline, because the handler has set its own on the stream.
+func (u *upload) liftDeadline() {
+	u.lifted = true
+	_ = http.NewResponseController(u.relay.w).SetReadDeadline(time.Time{})
 }
 
 // isServersOwn reports whether a body is known to be safe to read beside the reply.
@@ -52,7 +97,7 @@ func (u *upload) start() {
 	}
 
 	u.read, u.done = make(chan struct{}), make(chan struct{})
-	go u.copy(u.relay.r.Body) // stop waits for it
+	go u.copy(u.request.Body) // stop waits for it
 }
 
 func (u *upload) copy(body io.Reader) {
@@ -65,21 +110,32 @@ func (u *upload) copy(body io.Reader) {
 		e.begin(frameData)
 		n, err := readSafely(body, e.data[frameHead:bufferSize])
 		e.data = e.data[:frameHead+n]
-		u.complete.Store(err != nil)
+		if err != nil {
+			u.finish(err)
+		}
 		last := u.paced || err != nil
 		if last {
 			close(u.read)
 		}
 
 		if err == io.EOF {
-			e.begin(frameEnd).header(x.r.Trailer)
+			e.begin(frameEnd).header(u.request.Trailer)
 		} else if err != nil {
-			e.begin(frameBodyError).bodyError(err)
+			e.begin(frameBodyError).bodyFailure(bodyFailure{err: err, canceled: u.request.Context().Err() != nil})
 		}
 		if e.send(x.stream) != nil || last {
 			return
 		}
 	}
+}
+
+// finish notes how the body has ended.
+func (u *upload) finish(err error) {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		u.timedOut.Store(true)
+	}
+	u.complete.Store(true)
+	u.result <- err
 }
 
 // readSafely reads a body that middleware may have wrapped, outside the goroutine that package http guards.
@@ -94,7 +150,7 @@ func readSafely(body io.Reader, p []byte) (n int, err error) {
 
 // beginReply keeps the upload going. With HTTP/1, package http would otherwise discard a part of it.
 func (u *upload) beginReply() {
-	if x := u.relay; x.r.ProtoMajor == 1 && (u.abandoned || !u.complete.Load()) {
+	if x := u.relay; u.request.ProtoMajor == 1 && (u.timedOut.Load() || !u.complete.Load()) {
 		_ = http.NewResponseController(x.w).EnableFullDuplex() // without it, the header has that effect
 		x.w.Header().Set("Connection", "close")                // an unread rest must not become the next request
 	}
@@ -106,10 +162,15 @@ func (u *upload) abandon() {
 		return
 	}
 
-	u.abandoned = true
-	if !u.interrupt() && !u.relay.begun {
-		<-u.read // as a handler on this node would
+	u.timedOut.Store(true)
+	if u.interrupt() || u.relay.begun {
+		return
 	}
+
+	if u.request.ProtoMajor > 1 {
+		_ = u.request.Body.Close() // which also ends a read
+	}
+	<-u.read // as a handler on this node would
 }
 
 // stop waits for the copy, whose stream is closed. If its read cannot be interrupted, the server ends
@@ -117,6 +178,9 @@ func (u *upload) abandon() {
 func (u *upload) stop() {
 	if u.done != nil && u.interrupt() {
 		<-u.done
+	}
+	if u.lifted {
+		_ = http.NewResponseController(u.relay.w).SetReadDeadline(time.Now().Add(discardTimeout))
 	}
 }
 
@@ -134,7 +198,7 @@ func (u *upload) interrupt() bool {
 	// After an interrupted chunk, package http resets the connection. A client that reads only
 	// after its upload would lose the reply.
 	x, deadline := u.relay, longAgo
-	if x.r.ProtoMajor == 1 && x.r.ContentLength < 0 {
+	if u.request.ProtoMajor == 1 && u.request.ContentLength < 0 {
 		deadline = time.Now().Add(lastReadTimeout)
 	}
 
@@ -148,24 +212,4 @@ func (u *upload) interrupt() bool {
 	}
 	_ = control.SetReadDeadline(time.Now().Add(discardTimeout))
 	return true
-}
-
-func (e *encoder) bodyError(err error) {
-	limit := int64(-1)
-	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		limit = tooLarge.Limit
-	}
-	e.texts(err.Error())
-	e.number(limit)
-}
-
-func (d *decoder) bodyError() error {
-	switch text, limit := d.text(), d.number(); {
-	case d.err != nil:
-		return d.err
-	case limit >= 0:
-		return &http.MaxBytesError{Limit: limit}
-	default:
-		return errors.New(text)
-	}
 }

@@ -14,8 +14,9 @@ import (
 // writer is the http.ResponseWriter of a handler. It notes in the call what the reply has become.
 type writer struct {
 	http.ResponseWriter
-	call *call
-	late bool // the reply began after the server had ended its calls
+	call     *call
+	late     bool // the reply began after the server had ended its calls
+	switches bool // the handler has written the head of an upgrade
 }
 
 // Unwrap is for http.ResponseController.
@@ -26,7 +27,9 @@ func (w *writer) begin() error {
 	c := w.call
 	if !c.begun.Load() && !c.cut.Load() {
 		w.late = c.server.calls.Err() != nil
-		c.long.Store(namesEventStream(w.Header()["Content-Type"]))
+		if namesEventStream(w.Header()["Content-Type"]) {
+			c.seemsEndless()
+		}
 		c.begun.Store(true)
 	}
 
@@ -41,6 +44,7 @@ func (w *writer) WriteHeader(status int) {
 		panic(fmt.Sprint("invalid WriteHeader code ", status)) // as package http does
 	}
 	if isInformational(status) || w.begin() == nil {
+		w.switches = status == http.StatusSwitchingProtocols && len(w.Header()["Upgrade"]) > 0
 		w.ResponseWriter.WriteHeader(status)
 	}
 }
@@ -81,6 +85,11 @@ func (w *writer) CloseNotify() <-chan bool {
 }
 
 func (w *writer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	if w.switches {
+		w.switches = false
+		_ = w.FlushError() // gin holds the status back, and would drop it
+	}
+
 	raw, buffers, err := http.NewResponseController(w.ResponseWriter).Hijack()
 	if err != nil {
 		return nil, nil, err
@@ -91,7 +100,7 @@ func (w *writer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	c.users.Add(1)
 	c.conn.Store(conn)
 	c.begun.Store(true)
-	c.long.Store(true)
+	c.seemsEndless()
 	if c.cut.Load() { // cutOff may have missed it
 		conn.Close()
 	}

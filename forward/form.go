@@ -1,0 +1,114 @@
+package forward
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"mime"
+	"mime/multipart"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// errFormLost is the error of a body whose content would otherwise be missing without a sign.
+var errFormLost = errors.New("kith: read the body: middleware outside of forward.Handler has parsed the multipart form, " +
+	"whose files and large values are not forwarded; move that middleware into the handler that is passed to Serve")
+
+// withCarriedForm returns r, or a copy whose Form, PostForm and MultipartForm are what the handler gets
+// of a form that outer middleware has parsed. Files stay behind, also for a handler on this node:
+// otherwise a program would work only while its client happens to reach the leader.
+func withCarriedForm(r *http.Request) *http.Request {
+	if r.Form == nil && r.PostForm == nil && r.MultipartForm == nil {
+		return r
+	}
+	r = new(*r)
+
+	switch form, boundary := r.MultipartForm, boundaryOf(r); {
+	case boundary == "":
+		r.MultipartForm = nil
+	case form == nil, len(form.Value)+len(form.File) == 0, bytes.Contains(peek(r), []byte(boundary)):
+		r.Form, r.PostForm, r.MultipartForm = nil, nil, nil // the body has the form, still or again
+		return r
+	case len(form.File) > 0:
+		r.MultipartForm, r.Body = nil, lostBody{}
+	default:
+		r.Body = http.NoBody
+	}
+
+	if _, query, _ := strings.Cut(r.RequestURI, "?"); query != r.URL.RawQuery && r.PostForm != nil {
+		r.Form = nil // middleware may have passed something in the URL since
+		_ = r.ParseForm()
+	}
+	return r
+}
+
+// withFormInBody returns r without a parsed form, for a frameRequest that cannot carry it.
+func withFormInBody(r *http.Request) *http.Request {
+	r = new(*r)
+	switch {
+	case r.MultipartForm != nil:
+		r.Body = lostBody{}
+	case len(r.PostForm) > 0 && boundaryOf(r) == "" && len(peek(r)) == 0:
+		text := r.PostForm.Encode()
+		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
+	}
+
+	r.Form, r.PostForm, r.MultipartForm = nil, nil, nil
+	return r
+}
+
+// boundaryOf returns "" unless the body of r is multipart.
+func boundaryOf(r *http.Request) string {
+	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	return parameters["boundary"]
+}
+
+// peek returns the beginning of a body that middleware has parsed and then restored. It replaces
+// r.Body by one that still has those bytes.
+func peek(r *http.Request) []byte {
+	if r.Body == nil || isServersOwn(r.Body) {
+		return nil
+	}
+
+	buffered := bufio.NewReader(r.Body)
+	r.Body = struct {
+		io.Reader
+		io.Closer
+	}{buffered, r.Body}
+	start, _ := buffered.Peek(buffered.Size())
+	return start
+}
+
+type lostBody struct{}
+
+func (lostBody) Read([]byte) (int, error) { return 0, errFormLost }
+func (lostBody) Close() error             { return nil }
+
+// form adds the parsed form of r to a frameRequest, if there is one.
+func (e *encoder) form(r *http.Request) {
+	if r.Form == nil {
+		return
+	}
+
+	e.flags(r.MultipartForm != nil)
+	e.header(http.Header(r.Form))
+	e.header(http.Header(r.PostForm))
+	if r.MultipartForm != nil {
+		e.header(r.MultipartForm.Value)
+	}
+}
+
+func (d *decoder) form(r *http.Request) {
+	if d.rest == "" {
+		return
+	}
+
+	var isMultipart bool
+	d.flags(&isMultipart)
+	r.Form, r.PostForm = url.Values(d.header(http.Header{})), url.Values(d.header(http.Header{}))
+	if isMultipart {
+		r.MultipartForm = &multipart.Form{Value: d.header(http.Header{}), File: map[string][]*multipart.FileHeader{}}
+	}
+}

@@ -1,0 +1,80 @@
+package forward_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestFormParsedOutside(t *testing.T) {
+	const (
+		plain, parts = "application/x-www-form-urlencoded", "multipart/form-data; boundary=XX"
+
+		field = "--XX\r\nContent-Disposition: form-data; name=name\r\n\r\nann\r\n"
+		file  = "--XX\r\nContent-Disposition: form-data; name=file; filename=f\r\n\r\ntext\r\n"
+		end   = "--XX--\r\n"
+	)
+	padding := strings.Repeat("p", 9<<20) // with it, the form does not fit into a frame
+
+	// What middleware does.
+	parse := func(r *http.Request) { r.PostFormValue("token") }
+	parseQuery := func(r *http.Request) { r.ParseForm() }
+	spend := func(r *http.Request) { io.ReadAll(r.Body) }
+	clean := func(r *http.Request) { parse(r); r.Form.Set("name", "clean") }
+	redirect := func(r *http.Request) { parse(r); r.URL.RawQuery = "q=2" }
+	restore := func(r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		parse(r)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.serve("alpha", func(w http.ResponseWriter, r *http.Request) {
+			switch r.URL.Path {
+			case "/fields":
+				fmt.Fprint(w, r.Form, r.PostForm, r.MultipartForm)
+			case "/value":
+				fmt.Fprint(w, r.FormValue("name"))
+			case "/body":
+				body, err := io.ReadAll(r.Body)
+				fmt.Fprintf(w, "%q %v", body, err)
+			case "/file":
+				_, _, err := r.FormFile("file")
+				fmt.Fprint(w, r.Form["name"], err)
+			}
+		})
+
+		for i, c := range []struct {
+			outer                  func(*http.Request)
+			path, kind, body, want string
+		}{
+			{parse, "/fields", plain, "name=ann", "map[name:[ann] q:[1]] map[name:[ann]] <nil>"},
+			{parse, "/fields", parts, field + end, "map[name:[ann] q:[1]] map[name:[ann]] &{map[name:[ann]] map[]}"},
+			{parse, "/body", plain, "name=ann", `"" <nil>`},
+			{parse, "/body", parts, field + end, `"" <nil>`},
+			{parse, "/body", "application/json", "{}", `"{}" <nil>`},
+			{parse, "/value", plain, "name=ann&p=" + padding, "ann"},
+			{parse, "/file", parts, field + file + end, "[ann] multipart: NextPart: kith: read the body: middleware outside"},
+			{parseQuery, "/value", parts, field + end, "ann"},
+			{spend, "/body", plain, "name=ann", `"" <nil>`},
+			{clean, "/value", plain, "name=ann", "clean"},
+			{redirect, "/fields", plain, "name=ann", "map[name:[ann] q:[2]]"},
+			{restore, "/body", plain, "name=ann", `"name=ann" <nil>`},
+			{restore, "/file", parts, field + file + end, "[ann] <nil>"},
+		} {
+			for _, name := range entries {
+				w, r := httptest.NewRecorder(), httptest.NewRequest("POST", c.path+"?q=1", strings.NewReader(c.body))
+				r.Header.Set("Content-Type", c.kind)
+				c.outer(r)
+				if s.front(s.Node(name)).ServeHTTP(w, r); !strings.HasPrefix(w.Body.String(), c.want) {
+					t.Errorf("row %d at %s: got %q, want %q", i, name, w.Body, c.want)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,38 @@
+package forward
+
+import (
+	"net/http"
+	"time"
+)
+
+// Option is an option of [Leader] and [Owner].
+type Option func(*Handler)
+
+// MaxWait sets how long a request waits for a node to admit it, before it gets status 503. It does not
+// limit the handler.
+//
+// The default is twice kith.DefaultSessionTTL, which outlasts a takeover. Only the default grows, by
+// the time for which the leader or owner answers that it drains. It does not grow beyond half of the
+// http.Server's WriteTimeout or, for a request with a body, its ReadTimeout.
+func MaxWait(d time.Duration) Option { return func(h *Handler) { h.maxWait, h.fixedWait = d, true } }
+
+// MaxForwarded limits the requests from other nodes that the Handler runs at a time: n that are
+// [Endless] or ask for an upgrade or an event stream, and n others. Further ones get status 503. The
+// default is 32,768.
+//
+// Each buffers up to 32 KiB on both nodes. Fast transfers share another 64 MiB on each node.
+func MaxForwarded(n int) Option { return func(h *Handler) { h.maxForwarded = n } }
+
+// Endless says which requests do not end by themselves, such as WebSockets, subscriptions, long polls
+// and gRPC streams. Their contexts end with [ErrMoved] when an orderly move begins, so that they do not
+// delay it. If the handler then returns without a reply, the client gets status 504. All other requests
+// get time to finish; see [Handler.Serve].
+//
+// Without the option, or with a nil function, a request is endless once its handler has hijacked the
+// connection or begun an event stream. The function replaces that rule, so include your WebSockets.
+//
+// The function runs concurrently, on the node that takes a request and on the one that serves it. It
+// sees neither path values nor the values of outer middleware, and must not read the body.
+func Endless(isEndless func(*http.Request) bool) Option {
+	return func(h *Handler) { h.isEndless = isEndless }
+}

@@ -1,0 +1,121 @@
+package forward
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/transport"
+)
+
+// streamBody is the body of a request from another node. It fails as the server's own body would.
+type streamBody struct {
+	stream  *transport.Stream
+	frames  frameReader
+	ctx     *callContext
+	trailer http.Header
+	http1   bool // a read that fails ends ctx, and Close does not end a read
+
+	waits bool // for a frameContinue
+	paced bool // before each frame
+	err   error
+
+	spent  atomic.Bool // err is io.EOF
+	closed atomic.Bool
+	expiry atomic.Pointer[time.Timer] // of a deadline that was set when the body was spent
+}
+
+func (b *streamBody) Read(p []byte) (n int, _ error) {
+	if b.closed.Load() {
+		return 0, http.ErrBodyReadAfterClose
+	}
+
+	for b.err == nil && b.frames.left == 0 {
+		b.err = b.next()
+	}
+	if b.err == nil {
+		n, b.err = b.frames.Read(p)
+	}
+
+	switch {
+	case b.err == io.EOF:
+		b.spent.Store(true)
+	case b.err != nil && b.closed.Load():
+		return n, http.ErrBodyReadAfterClose
+	case b.err == os.ErrDeadlineExceeded && b.http1:
+		b.ctx.cancel(nil)
+	}
+	return n, b.err
+}
+
+// Close ends a read in progress with HTTP/2. grpc-go waits for that before it sends a call's status.
+func (b *streamBody) Close() error {
+	if b.closed.Store(true); !b.http1 {
+		_ = b.stream.SetReadDeadline(longAgo)
+	}
+	return nil
+}
+
+// setDeadline limits the reads. With HTTP/1, the end of the body cancels a deadline, and one that is
+// set afterwards ends the request's context.
+func (b *streamBody) setDeadline(t time.Time) {
+	if !b.closed.Load() {
+		_ = b.stream.SetReadDeadline(t)
+	}
+
+	b.stopExpiry()
+	if b.http1 && b.spent.Load() && !t.IsZero() {
+		b.expiry.Store(time.AfterFunc(time.Until(t), func() { b.ctx.cancel(nil) }))
+	}
+}
+
+func (b *streamBody) stopExpiry() {
+	if timer := b.expiry.Swap(nil); timer != nil {
+		timer.Stop()
+	}
+}
+
+// next begins the next frame with data, or returns how the body has ended.
+func (b *streamBody) next() error {
+	if b.waits {
+		b.waits = b.paced
+		if err := sendSignal(b.stream, frameContinue); err != nil {
+			return err
+		}
+	}
+
+	kind, err := b.frames.next()
+	if err != nil && b.paced {
+		_ = sendSignal(b.stream, frameAbandon)
+	}
+	if err != nil || kind == frameData {
+		return err
+	}
+
+	switch d := b.frames.fields(); kind {
+	case frameEnd:
+		d.header(b.trailer)
+		return cmp.Or(d.err, io.EOF)
+	case frameBodyError:
+		failure := d.bodyFailure()
+		if failure.canceled {
+			b.ctx.cancel(nil)
+		}
+		return failure.err
+	}
+	return errMalformed
+}
+
+// discard skips the rest of the body.
+func (b *streamBody) discard() error {
+	for b.err == nil {
+		b.err = b.next()
+	}
+	if b.err == io.EOF {
+		return nil
+	}
+	return b.err
+}
