@@ -175,6 +175,7 @@ func (n *Node) healthParts(dns func() []string) doctor.Node {
 		Shards:     n.shards,
 		Backups:    n.backups,
 		Stragglers: n.stragglers,
+		Duties:     n.duties,
 
 		Ended:      n.endCause,
 		PeersLists: n.PeersLists,

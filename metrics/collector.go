@@ -46,6 +46,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	out.load(c.node, s.Consensus.Queue)
 	out.backups(s.Backup)
 	out.shards(c.node)
+	out.forwarding(c.node)
 
 	stats, rest := c.others.update(c.node, named)
 	out.peers(stats.Peers, named, rest)

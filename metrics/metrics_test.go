@@ -1,6 +1,7 @@
 package metrics_test
 
 import (
+	"context"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
@@ -36,6 +38,12 @@ func (fakeNode) Status() kith.Status {
 }
 
 func (fakeNode) DroppedLogRecords() uint64 { return 6 }
+
+func (fakeNode) Context() context.Context {
+	host, ctx := duty.NewHost(context.Background())
+	host.Requests.Of("web")
+	return ctx
+}
 
 func (fakeNode) Members() []membership.Member {
 	return []membership.Member{{Name: "alpha", Status: membership.StatusAlive}, {Name: "bravo", Status: membership.StatusAlive, RTT: time.Millisecond}}

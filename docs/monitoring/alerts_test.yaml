@@ -200,3 +200,26 @@ tests:
             exp_annotations:
               summary: "kith waits for processors on a"
               description: "Calls and takeovers take longer. Run kith status there: it says by how much. Bound the goroutines that compute, or add processors."
+  - name: a leader behind a closed port, and a takeover in another group
+    interval: 30s
+    input_series:
+      - {series: 'kith_findings{job="kith", instance="a", code="forward-unreachable", subject="bravo"}', values: "1x30"}
+      - {series: 'kith_forward_requests_total{job="kith", instance="a", name="web", outcome="not-done"}', values: "0+10x30"}
+      - {series: 'kith_forward_requests_total{job="kith", instance="b", name="web", outcome="answered"}', values: "0+10x30"}
+      - {series: 'kith_forward_requests_total{job="kith", instance="a", name="admin", outcome="unknown"}', values: "0x20 500x10"}
+      - {series: 'kith_forward_requests_total{job="kith", instance="a", name="admin", outcome="hung-up"}', values: "0+10x30"}
+    alert_rule_test:
+      - alertname: KithForwardUnreachable
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kith, subject: bravo}
+            exp_annotations:
+              summary: "HTTP requests cannot be forwarded to bravo"
+              description: "Run kith doctor. Open the message port of that node, or stop it so that another one takes over."
+      - alertname: KithForwardFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kith, name: web}
+            exp_annotations:
+              summary: "More than a tenth of the HTTP requests for web get no answer from their handler"
+              description: "Send such a request: the body of the reply names the cause."

@@ -121,6 +121,22 @@ groups:
         annotations:
           summary: "Workers of {{ $labels.set }} fail or cannot be called"
           description: "The other workers have their shards. Run kith shards: it shows the last error of each worker."
+      - alert: KithForwardUnreachable
+        expr: max by (job, subject) (kith_findings{code="forward-unreachable"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "HTTP requests cannot be forwarded to {{ $labels.subject }}"
+          description: "Run kith doctor. Open the message port of that node, or stop it so that another one takes over."
+      - alert: KithForwardFailing
+        expr: >
+          sum by (job, name) (rate(kith_forward_requests_total{outcome=~"not-done|unknown"}[2m]))
+          > 0.1 * sum by (job, name) (rate(kith_forward_requests_total[2m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than a tenth of the HTTP requests for {{ $labels.name }} get no answer from their handler"
+          description: "Send such a request: the body of the reply names the cause."
       - alert: KithBackupOld
         expr: count by (job) (kith_findings{code="backup-old"}) == count by (job) (kith_backup_age_seconds)
         for: 5m

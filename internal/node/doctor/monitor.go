@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/autobackup"
@@ -50,6 +51,7 @@ type Node struct {
 	}
 	Backups    *autobackup.Scheduler
 	Stragglers *straggler.Tracker
+	Duties     *duty.Host
 
 	Ended      func() error // returns nil until the node begins to close
 	PeersLists func() (own, agreed, inForce *peers.Peers)
@@ -81,6 +83,7 @@ type Monitor struct {
 	disk        diskWatch
 	syncs       syncWatch
 	stuckWrites stuckWrites
+	forwarding  forwardWatch
 	load        loadWatch
 	delay       delayWatch
 	confirmed   atomic.Pointer[time.Time]    // when the node was last found ready; nil before
@@ -103,6 +106,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		m.watchLoad(&raft)
 		m.delay.update(time.Now(), m.Late.Delay(), uint64(raft.Syncs))
 		m.watchSyncs(ctx, &raft, &watching)
+		m.watchForwarding(ctx, raft.Leader != "", &watching)
 		m.stuckWrites.update(&raft, func(name string) Port { return m.tryLeader(ctx, &raft, name) })
 		m.Conditions.recheck(ctx)
 	}

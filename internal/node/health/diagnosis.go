@@ -61,6 +61,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.leadership(n)
 	d.failover(n)
 	d.takeovers(n)
+	d.unreachableHolders(n)
 	d.members()
 	if n.Consensus.State == "leader" { // only the leader knows which members work
 		d.zones()

@@ -44,6 +44,8 @@ type Node struct {
 	SilentHolders []SilentHolder
 	Hosts         map[string]netip.Addr // the IP addresses of the voters, by name, as far as gossip knows them
 
+	UnreachableHolders []UnreachableHolder
+
 	Join []string // sentences about the addresses to join
 
 	Probes Probes
