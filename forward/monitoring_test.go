@@ -1,6 +1,7 @@
 package forward_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -73,6 +74,22 @@ func TestTakeoverIsNotReported(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestHangUpsAreNotReported(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.serve("alpha", echo("alpha"))
+		ended, cancel := context.WithCancel(s.ctx)
+		cancel()
+
+		for range 40 {
+			s.front(s.Node("charlie")).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ended, "GET", "/", nil))
+			time.Sleep(500 * time.Millisecond)
+		}
+		if s.log.count("cannot forward") > 0 {
+			t.Error("there is a warning")
+		}
+	})
 }
 
 func (s *site) scrape(name string) string {

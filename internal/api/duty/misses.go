@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 	"sync"
+	"time"
 
 	"github.com/kith-go/kith/internal/net/httpstream"
 	"github.com/kith-go/kith/transport"
@@ -25,16 +26,17 @@ func (m *Misses) Record(a Attempt, err error) {
 	if err == nil || refused || errors.Is(err, transport.ErrNoHandler) || errors.Is(err, httpstream.ErrStopping) {
 		m.Forget(a)
 	} else {
-		m.set.Store(a, nil)
+		m.set.LoadOrStore(a, time.Now())
 	}
 }
 
 // Forget removes an attempt.
 func (m *Misses) Forget(a Attempt) { m.set.Delete(a) }
 
-// All yields the attempts in no order. The loop may call the other methods.
-func (m *Misses) All() iter.Seq[Attempt] {
-	return func(yield func(Attempt) bool) {
-		m.set.Range(func(a, _ any) bool { return yield(a.(Attempt)) })
+// All yields the attempts in no order, each with the time since which it has had no answer.
+// The loop may call the other methods.
+func (m *Misses) All() iter.Seq2[Attempt, time.Time] {
+	return func(yield func(Attempt, time.Time) bool) {
+		m.set.Range(func(a, since any) bool { return yield(a.(Attempt), since.(time.Time)) })
 	}
 }

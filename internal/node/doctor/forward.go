@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -23,7 +22,6 @@ const minOutage = 10 * time.Second
 // no answer, so that the finding begins and ends without further requests.
 type forwardWatch struct {
 	probing atomic.Bool
-	since   map[string]time.Time // by holder; only watchForwarding uses it
 	found   atomic.Pointer[[]health.UnreachableHolder]
 }
 
@@ -37,25 +35,29 @@ func (w *forwardWatch) unreachable() []health.UnreachableHolder {
 
 // watchForwarding is one round of the watch. It does not block.
 func (m *Monitor) watchForwarding(ctx context.Context, hasLeader bool, probes *sync.WaitGroup) {
-	w, missed := &m.forwarding, m.missedHolders()
-	if !hasLeader { // no duty can move, and another finding says that
-		missed = nil
-	}
+	missed, lasting := make(map[string][]duty.Attempt), make(map[string][]duty.Attempt) // by holder
+	for a, since := range m.Duties.Misses.All() {
+		if !hasLeader || !m.stillHolds(a) { // without a leader no duty can move, which another finding says
+			m.Duties.Misses.Forget(a)
+			continue
+		}
 
-	var found []health.UnreachableHolder
-	since := make(map[string]time.Time, len(missed))
-	for _, name := range slices.Sorted(maps.Keys(missed)) {
-		since[name] = cmp.Or(w.since[name], time.Now())
-		if time.Since(since[name]) >= max(minOutage, 2*m.SessionTTL) { // a takeover is over by then
-			found = append(found, m.describeHolder(name, missed[name]))
+		missed[a.Holder] = append(missed[a.Holder], a)
+		if time.Since(since) >= max(minOutage, 2*m.SessionTTL) { // a takeover is over by then
+			lasting[a.Holder] = append(lasting[a.Holder], a)
 		}
 	}
 
+	var found []health.UnreachableHolder
+	for _, name := range slices.Sorted(maps.Keys(lasting)) {
+		found = append(found, m.describeHolder(name, lasting[name]))
+	}
+
+	w := &m.forwarding
 	for _, h := range without(found, w.unreachable()) {
 		m.Duties.Log.Warn("cannot forward HTTP requests: the message port of the leader or owner does not answer",
 			"peer", h.Name, "address", h.Addr, "duty", h.Duties[0])
 	}
-	w.since = since
 	w.found.Store(&found)
 
 	if len(missed) > 0 && !w.probing.Swap(true) {
@@ -66,19 +68,11 @@ func (m *Monitor) watchForwarding(ctx context.Context, hasLeader bool, probes *s
 	}
 }
 
-// missedHolders returns the attempts without an answer, by holder. It forgets those whose holder no
-// longer runs or has the duty.
-func (m *Monitor) missedHolders() map[string][]duty.Attempt {
-	missed := make(map[string][]duty.Attempt)
-	for a := range m.Duties.Misses.All() {
-		holder, _ := m.Duties.Holder(a.ID)
-		if member, _ := m.Gossip.Member(a.Holder); holder == a.Holder && member.Status == membership.StatusAlive {
-			missed[holder] = append(missed[holder], a)
-		} else {
-			m.Duties.Misses.Forget(a)
-		}
-	}
-	return missed
+// stillHolds reports whether the node of an attempt runs and has the duty.
+func (m *Monitor) stillHolds(a duty.Attempt) bool {
+	holder, _ := m.Duties.Holder(a.ID)
+	member, _ := m.Gossip.Member(a.Holder)
+	return holder == a.Holder && member.Status == membership.StatusAlive
 }
 
 // probeHolders opens a stream to each holder. That names no duty, so no request runs.
