@@ -17,35 +17,76 @@ type client struct {
 	r *http.Request
 }
 
-// hasLeft reports whether the client has hung up. The program may cancel a request too, for example
-// with the server's BaseContext. That counts as a hang-up only if middleware hides the connection.
-func (c client) hasLeft() (left bool) {
+// hasLeft reports whether the client has hung up. The program may cancel a request too. If middleware
+// hides the connection, that looks the same, so the result is a guess.
+func (c client) hasLeft() bool {
 	if context.Cause(c.r.Context()) != context.Canceled {
 		return false
 	}
 
-	// CloseNotify panics if middleware with its own goroutine has already returned to the server.
-	defer func() { left = recover() != nil || left }()
-	own, ok := c.innermostWriter().(interface{ CloseNotify() <-chan bool })
-	if !ok {
+	var closed <-chan bool
+	if !c.ifUnfinished(func() { closed = c.closeNotify() }) {
 		return true
+	}
+	if closed == nil {
+		server, _ := c.r.Context().Value(http.ServerContextKey).(*http.Server)
+		return server == nil || server.BaseContext == nil // which programs cancel when they stop
 	}
 
 	select {
-	case <-own.CloseNotify():
+	case <-closed:
 		return true
 	case <-time.After(reasonLag):
 		return false
 	}
 }
 
+// closeNotify returns nil if middleware hides the connection.
+func (c client) closeNotify() <-chan bool {
+	own, ok := c.innermostWriter().(interface {
+		deadlines
+		CloseNotify() <-chan bool
+	})
+	if !ok {
+		return nil
+	}
+	return own.CloseNotify()
+}
+
+// ifUnfinished calls use, unless the server has finished the request, which its writer shows by
+// panicking. That happens behind middleware that runs handlers in a goroutine and gives up on them.
+// The connection may then carry the next request.
+func (c client) ifUnfinished(use func()) (unfinished bool) {
+	defer func() { _ = recover() }()
+
+	c.closeNotify()
+	use()
+	return true
+}
+
 // breakOff makes the client's read of the reply fail, whatever outer middleware writes later. It
 // reports false if that middleware hides the connection.
-func (c client) breakOff() bool {
+func (c client) breakOff() (broken bool) {
+	if c.r.Context().Err() == context.DeadlineExceeded {
+		time.Sleep(reasonLag) // middleware with its own goroutine is writing its reply
+	}
+	unfinished := c.ifUnfinished(func() { broken = c.breakConnection() })
+	return broken || !unfinished
+}
+
+func (c client) breakConnection() bool {
 	control := http.NewResponseController(c.w)
 	broken := control.SetWriteDeadline(longAgo) == nil
-	if c.r.ProtoMajor != 1 || broken && c.r.ProtoMinor > 0 {
+	if c.r.ProtoMajor != 1 {
 		return broken
+	}
+
+	if own := c.innermostWriter(); broken && c.r.ProtoMinor > 0 {
+		// After one write has failed, a new deadline no longer repairs the connection.
+		_ = control.SetReadDeadline(longAgo)
+		_, _ = own.Write([]byte{0})
+		_ = http.NewResponseController(own).Flush()
+		return true
 	}
 
 	conn, _, err := control.Hijack()

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,9 +29,20 @@ func unfinished(w http.ResponseWriter, r *http.Request) {
 	<-r.Context().Done()
 }
 
+// renewingWriter gives each write its own deadline.
+type renewingWriter struct{ sealedWriter }
+
+func (w renewingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w renewingWriter) Write(p []byte) (int, error) {
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Minute))
+	return w.ResponseWriter.Write(p)
+}
+
 func TestCutReplyBehindRecovery(t *testing.T) {
 	same := func(w http.ResponseWriter) http.ResponseWriter { return w }
 	old := func(w http.ResponseWriter) http.ResponseWriter { return oldWriter{sealedWriter{w}, w.(http.Hijacker)} }
+	renewing := func(w http.ResponseWriter) http.ResponseWriter { return renewingWriter{sealedWriter{w}} }
 	sealed := func(w http.ResponseWriter) http.ResponseWriter { return sealedWriter{w} }
 
 	for _, c := range []struct {
@@ -42,6 +54,7 @@ func TestCutReplyBehindRecovery(t *testing.T) {
 	}{
 		{"HTTP1", false, same, "200 half broken", 0},
 		{"HTTP2", true, same, "200 half broken", 0},
+		{"renewed deadlines", false, renewing, "200 half broken", 0},
 		{"only Hijack", false, old, "200 half broken", 0},
 		{"hidden connection", false, sealed, "200 half", len(entries)},
 	} {
@@ -156,9 +169,68 @@ func TestProgramCancelsRequest(t *testing.T) {
 		s.listen("charlie")
 		s.expect("charlie", "/waiting", "503 not-done")
 
+		s.server = func(h *http.Server) { h.BaseContext = func(net.Listener) context.Context { return s.ctx } }
+		s.listen("bravo")
+		s.expect("bravo", "/waiting?sealed", "503 not-done")
+
 		s.serve("alpha", unfinished)
 		s.expect("charlie", "/silent", "504 unknown")
 		s.expect("charlie", "/download", "200 half broken")
 		s.expect("charlie", "/download?sealed", "200 half broken")
+		s.expect("charlie", "/events?sealed", "200", "broken")
+	})
+}
+
+// bufferingWriter collects a reply, and also leads to the connection.
+type bufferingWriter struct {
+	*httptest.ResponseRecorder
+	inner http.ResponseWriter
+}
+
+func (w bufferingWriter) Unwrap() http.ResponseWriter { return w.inner }
+
+func TestMiddlewareGivesUpOnHandler(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.outer = func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				ctx, cancel := context.WithTimeout(r.Context(), time.Second)
+				defer cancel()
+				s.wg.Go(func() {
+					defer func() { recover() }()
+					next.ServeHTTP(bufferingWriter{httptest.NewRecorder(), w}, r.WithContext(ctx))
+				})
+				<-ctx.Done()
+				w.WriteHeader(http.StatusTeapot)
+			})
+		}
+		s.listen("charlie")
+		s.serve("alpha", unfinished)
+
+		for range 2 { // on one connection
+			s.expect("charlie", "/download", "418")
+		}
+	})
+}
+
+func TestCutReplyToClientThatDoesNotRead(t *testing.T) {
+	forBothProtocols(t, func(t *testing.T, s *site) {
+		var running atomic.Int64
+		s.outer = func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				running.Add(1)
+				defer running.Add(-1)
+				next.ServeHTTP(w, r)
+			})
+		}
+		s.listen(entries...)
+		stop := s.serve("alpha", func(w http.ResponseWriter, _ *http.Request) { io.Copy(w, new(endless)) })
+		for _, name := range entries {
+			defer sim.NoError(s.client.Get(s.url(name, "/"))).Body.Close()
+		}
+
+		stop()
+		if time.Sleep(5 * time.Second); running.Load() != 0 {
+			t.Errorf("%d requests still run", running.Load())
+		}
 	})
 }

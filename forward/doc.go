@@ -34,7 +34,7 @@
 // that was passed to [Handler.Serve]. It ends when the client hangs up or the duty is lost.
 //
 // If outer middleware has parsed a form, the handler gets its values. It does not get the files of a
-// multipart form, or one with more than 5 MB of values: then a read of the body fails, and says why.
+// multipart form, or one with more than 4 MiB of values: then a read of the body fails, and says why.
 //
 // # Design
 //

@@ -68,7 +68,7 @@ func (n *localNode) abort(c client) {
 		return
 	}
 
-	if !c.breakOff() && c.r.Context().Err() == nil && n.mayWarn() {
+	if !c.breakOff() && !c.hasLeft() && n.mayWarn() {
 		n.host.Log.Warn("middleware hides the connection of a reply that was cut; if it also recovers panics, "+
 			"the client takes the reply for whole; give its ResponseWriter an Unwrap method",
 			"writer", fmt.Sprintf("%T", c.innermostWriter()))

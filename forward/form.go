@@ -12,6 +12,9 @@ import (
 	"strings"
 )
 
+// maxFormSize leaves room in a frameRequest for three copies of the values.
+const maxFormSize = 4 << 20
+
 // errFormLost is the error of a body whose content would otherwise be missing without a sign.
 var errFormLost = errors.New("kith: read the body: middleware outside of forward.Handler has parsed the multipart form, " +
 	"whose files and large values are not forwarded; move that middleware into the handler that is passed to Serve")
@@ -41,6 +44,9 @@ func withCarriedForm(r *http.Request) *http.Request {
 		r.Form = nil // middleware may have passed something in the URL since
 		_ = r.ParseForm()
 	}
+	if sizeOf(r.Form) > maxFormSize {
+		return withFormInBody(r)
+	}
 	return r
 }
 
@@ -59,9 +65,21 @@ func withFormInBody(r *http.Request) *http.Request {
 	return r
 }
 
+func sizeOf(form url.Values) (size int) {
+	for name, values := range form {
+		for _, value := range values {
+			size += len(name) + len(value)
+		}
+	}
+	return size
+}
+
 // boundaryOf returns "" unless the body of r is multipart.
 func boundaryOf(r *http.Request) string {
-	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	kind, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if !strings.HasPrefix(kind, "multipart/") {
+		return ""
+	}
 	return parameters["boundary"]
 }
 

@@ -18,7 +18,7 @@ func TestFormParsedOutside(t *testing.T) {
 		file  = "--XX\r\nContent-Disposition: form-data; name=file; filename=f\r\n\r\ntext\r\n"
 		end   = "--XX--\r\n"
 	)
-	padding := strings.Repeat("p", 9<<20) // with it, the form does not fit into a frame
+	padding := strings.Repeat("p", 5<<20) // with it, the form does not fit into a frame
 
 	// What middleware does.
 	parse := func(r *http.Request) { r.PostFormValue("token") }
@@ -60,6 +60,8 @@ func TestFormParsedOutside(t *testing.T) {
 			{parse, "/body", "application/json", "{}", `"{}" <nil>`},
 			{parse, "/value", plain, "name=ann&p=" + padding, "ann"},
 			{parse, "/file", parts, field + file + end, "[ann] multipart: NextPart: kith: read the body: middleware outside"},
+			{parse, "/body", parts, strings.Replace(field, "ann", padding, 1) + end, `"" kith: read the body`},
+			{parse, "/value", plain + "; boundary=XX", "name=ann", "ann"},
 			{parseQuery, "/value", parts, field + end, "ann"},
 			{spend, "/body", plain, "name=ann", `"" <nil>`},
 			{clean, "/value", plain, "name=ann", "clean"},

@@ -254,8 +254,13 @@ type oldWriter struct {
 func recovering(wrap func(http.ResponseWriter) http.ResponseWriter) func(http.Handler) http.Handler {
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			defer func() { recover() }()
-			next.ServeHTTP(wrap(w), r)
+			w = wrap(w)
+			defer func() {
+				if recover() != nil {
+					io.WriteString(w, " sorry")
+				}
+			}()
+			next.ServeHTTP(w, r)
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
@@ -47,8 +48,10 @@ func (x *relay) close() {
 
 // run sends an admitted request and replies to it. It returns an error only if the request is untouched.
 func (x *relay) run(admitted admission) error {
-	e := x.node.buffers.get()
-	head := x.encodeRequest(e, admitted)
+	if x.r.Form != nil && !admitted.takesForms {
+		x.r = withFormInBody(x.r)
+	}
+	head := x.requestHead()
 	if head.hasBody {
 		x.upload = newUpload(x, head.bodyPaced)
 	}
@@ -62,6 +65,8 @@ func (x *relay) run(admitted admission) error {
 	})
 	defer x.keepOpen()
 
+	e := x.node.buffers.get()
+	e.begin(frameRequest).request(head)
 	err := e.send(x.stream)
 	if x.node.buffers.put(e); err != nil {
 		return err
@@ -88,8 +93,7 @@ func (x *relay) run(admitted admission) error {
 	return nil
 }
 
-// encodeRequest adds the frameRequest to an empty encoder.
-func (x *relay) encodeRequest(e *encoder, admitted admission) requestHead {
+func (x *relay) requestHead() requestHead {
 	r := x.r
 	head := requestHead{
 		request:     r,
@@ -102,11 +106,6 @@ func (x *relay) encodeRequest(e *encoder, admitted admission) requestHead {
 		head.bodyWaits, head.bodyPaced = true, true
 	}
 
-	e.begin(frameRequest).request(head)
-	if r.Form != nil && (!admitted.takesForms || len(e.data) > maxPayload) {
-		x.r, *e = withFormInBody(r), encoder{data: e.data[:0]}
-		return x.encodeRequest(e, admitted)
-	}
 	return head
 }
 
@@ -115,7 +114,8 @@ func (x *relay) endPartialReply() duty.Outcome {
 	if !x.refused && !x.hasLeft() {
 		return duty.Cut
 	}
-	if x.breakOff() || x.refused || x.endless {
+	subscribes := x.endless && x.r.Method == http.MethodGet // any end makes the client connect again
+	if x.breakOff() || x.refused || subscribes {
 		return duty.HungUp
 	}
 	return duty.Cut // the connection is hidden, so hasLeft may be wrong
@@ -127,7 +127,7 @@ func (x *relay) replaceReply(cause error) duty.Outcome {
 	timedOut := x.upload != nil && x.upload.timedOut.Load() && x.r.ProtoMajor == 1 // looks like a hang-up
 	left := !timedOut && x.hasLeft()
 	x.abandonRead()
-	x.beginReply()
+	x.beginReply(http.StatusGatewayTimeout)
 
 	if left {
 		fail(x.w, statusHungUp, duty.Unknown, x.id, errHungUp)
@@ -146,7 +146,12 @@ func (x *relay) seemsEndless() {
 
 func (x *relay) copyReply() error {
 	control := http.NewResponseController(x.w)
-	for {
+	for limited := false; ; {
+		if !limited && x.begun && context.Cause(x.ended) != io.EOF {
+			limited = true
+			defer x.limitWritesAfterFailure()()
+		}
+
 		kind, err := x.frames.next()
 		if err != nil {
 			return err
@@ -192,6 +197,22 @@ func (x *relay) copyReply() error {
 	}
 }
 
+// limitWritesAfterFailure gives up on a client that does not read, once the rest of its reply is lost.
+func (x *relay) limitWritesAfterFailure() (stop func()) {
+	done := make(chan struct{})
+	forget := context.AfterFunc(x.ended, func() {
+		defer close(done)
+		if context.Cause(x.ended) != io.EOF && x.r.Context().Err() == nil {
+			x.ifUnfinished(func() { _ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(droppedLinger)) })
+		}
+	})
+	return func() {
+		if !forget() {
+			<-done
+		}
+	}
+}
+
 func (x *relay) abandonRead() {
 	if x.upload != nil {
 		x.upload.abandon()
@@ -218,7 +239,7 @@ func (x *relay) copyStatus() error {
 	}
 
 	if !isInformational(status) {
-		x.beginReply()
+		x.beginReply(status)
 	}
 	if status != 0 {
 		x.w.WriteHeader(status)
@@ -226,8 +247,8 @@ func (x *relay) copyStatus() error {
 	return nil
 }
 
-func (x *relay) beginReply() {
-	if x.begun = true; x.upload != nil {
+func (x *relay) beginReply(status int) {
+	if x.begun = true; x.upload != nil && status != http.StatusSwitchingProtocols {
 		x.upload.beginReply()
 	}
 }

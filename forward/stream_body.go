@@ -11,6 +11,10 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
+// lateReadTime is the time for reads that begin after the deadline. A server's own body still yields
+// what has arrived.
+const lateReadTime = 250 * time.Millisecond
+
 // streamBody is the body of a request from another node. It fails as the server's own body would.
 type streamBody struct {
 	stream  *transport.Stream
@@ -23,14 +27,19 @@ type streamBody struct {
 	paced bool // before each frame
 	err   error
 
-	spent  atomic.Bool // err is io.EOF
-	closed atomic.Bool
-	expiry atomic.Pointer[time.Timer] // of a deadline that was set when the body was spent
+	spent    atomic.Bool // err is io.EOF
+	closed   atomic.Bool
+	deadline atomic.Pointer[time.Time]  // nil once lateReadTime is granted
+	expiry   atomic.Pointer[time.Timer] // of a deadline that was set when the body was spent
 }
 
 func (b *streamBody) Read(p []byte) (n int, _ error) {
 	if b.closed.Load() {
 		return 0, http.ErrBodyReadAfterClose
+	}
+
+	if t := b.deadline.Load(); t != nil && !t.IsZero() && time.Until(*t) <= 0 && b.deadline.CompareAndSwap(t, nil) {
+		_ = b.stream.SetReadDeadline(time.Now().Add(lateReadTime))
 	}
 
 	for b.err == nil && b.frames.left == 0 {
@@ -48,7 +57,7 @@ func (b *streamBody) Read(p []byte) (n int, _ error) {
 	case b.err == os.ErrDeadlineExceeded && b.http1:
 		b.ctx.cancel(nil)
 	}
-	return n, b.err
+	return n, bareCause(b.err)
 }
 
 // Close ends a read in progress with HTTP/2. grpc-go waits for that before it sends a call's status.
@@ -64,6 +73,7 @@ func (b *streamBody) Close() error {
 func (b *streamBody) setDeadline(t time.Time) {
 	if !b.closed.Load() {
 		_ = b.stream.SetReadDeadline(t)
+		b.deadline.Store(&t)
 	}
 
 	b.stopExpiry()

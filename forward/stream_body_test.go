@@ -55,7 +55,7 @@ func TestReadDeadlines(t *testing.T) {
 				http.NewResponseController(w).SetReadDeadline(time.Now().Add(limit))
 			}
 			body, err := io.ReadAll(r.Body)
-			time.Sleep(10 * time.Second)
+			time.Sleep(3 * time.Second)
 			fmt.Fprintf(w, "%q timeout=%v canceled=%v", body, errors.Is(err, os.ErrDeadlineExceeded) && os.IsTimeout(err), r.Context().Err() != nil)
 		})
 
@@ -105,5 +105,18 @@ func TestHangUpDuringUpload(t *testing.T) {
 				return <-seen
 			})
 		}
+	})
+}
+
+func TestBodyThatHasArrivedOutlastsDeadline(t *testing.T) {
+	forBothProtocols(t, func(t *testing.T, s *site) {
+		s.serveAllWays(func(w http.ResponseWriter, r *http.Request) {
+			http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))
+			io.CopyN(io.Discard, r.Body, r.ContentLength) // as a decoder does
+			time.Sleep(2 * time.Second)
+			_, err := io.ReadAll(r.Body)
+			fmt.Fprint(w, err, r.Context().Err())
+		})
+		s.compare("200 <nil> <nil>", func(node string) string { return describe(s.open(s.ctx, node, "/")) })
 	})
 }

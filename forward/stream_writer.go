@@ -82,6 +82,10 @@ func (w *streamWriter) Write(p []byte) (written int, _ error) {
 }
 
 func (w *streamWriter) FlushError() error {
+	if w.status == http.StatusSwitchingProtocols && w.head.request.ContentLength == 0 {
+		_ = w.body.discard() // or an entry of release 0.9.0 replaces "Connection: Upgrade"
+	}
+
 	w.WriteHeader(0)
 	w.frame(frameFlush)
 	return w.send()

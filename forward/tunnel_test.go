@@ -23,9 +23,10 @@ func (w *lazyWriter) Flush()                 { w.oldWriter.WriteHeader(w.status)
 
 func TestUpgradeBehindLazyWriter(t *testing.T) {
 	withSite(t, false, func(t *testing.T, s *site) {
-		s.outer = recovering(func(w http.ResponseWriter) http.ResponseWriter {
+		lazy := recovering(func(w http.ResponseWriter) http.ResponseWriter {
 			return &lazyWriter{oldWriter: oldWriter{sealedWriter{w}, w.(http.Hijacker)}}
 		})
+		s.outer = func(next http.Handler) http.Handler { return lazy(wrapsOnRequest(next)) }
 		s.listen(entries...)
 		s.serve("alpha", func(w http.ResponseWriter, r *http.Request) {
 			var conn net.Conn
@@ -43,7 +44,7 @@ func TestUpgradeBehindLazyWriter(t *testing.T) {
 		})
 
 		for _, name := range entries {
-			for _, path := range []string{"/", "/own-head"} {
+			for _, path := range []string{"/", "/?wrapped", "/own-head"} {
 				if got := describe(s.client.Get(s.url(name, path))); got != "101 hello" {
 					t.Errorf("%s at %s: %q", path, name, got)
 				}

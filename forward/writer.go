@@ -43,6 +43,9 @@ func (w *writer) WriteHeader(status int) {
 	if !isValidStatus(status) {
 		panic(fmt.Sprint("invalid WriteHeader code ", status)) // as package http does
 	}
+	if status == http.StatusOK && !w.call.begun.Load() && w.call.isAbandoned() {
+		return // gin writes it for a handler that has given up in silence; any other write implies it
+	}
 	if isInformational(status) || w.begin() == nil {
 		w.switches = status == http.StatusSwitchingProtocols && len(w.Header()["Upgrade"]) > 0
 		w.ResponseWriter.WriteHeader(status)
