@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
 )
@@ -227,9 +228,10 @@ func peerNames(list *peers.Peers) string {
 
 // editPeers changes the list of peers with edit, in the file and in the cluster of an agent that uses it, and prints the changes.
 func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit func(*peers.Peers) error) error {
+	var local locate.Local
 	found := ef.file
 	if found == "" {
-		local := a.localFiles("")
+		local = a.localFiles("")
 		found = local.File.Path
 		if err := local.FileErr; err != nil && !errors.Is(err, fs.ErrNotExist) && a.api == "" && a.node == "" {
 			return withHint(err)
@@ -248,6 +250,15 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	if ef.file == "" && a.meansCluster(agent, found) {
 		return a.editCluster(ctx, agent, edit)
 	}
+
+	var elsewhere string
+	if ef.file == "" {
+		elsewhere = listElsewhere(agent, local)
+	}
+	if elsewhere != "" && local.FileErr != nil && !create {
+		return fmt.Errorf("%w\n%s", local.FileErr, elsewhere)
+	}
+
 	path, err := a.editPath(ef.file, create)
 	if err != nil {
 		return err
@@ -261,9 +272,13 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	if (errors.Is(err, peers.ErrNotFound) || done.same) && agent.uses(path) { // the file may be ahead of the cluster
 		return a.editCluster(ctx, agent, edit)
 	}
+	if err != nil && elsewhere != "" {
+		return fmt.Errorf("%w\n%s", err, elsewhere)
+	}
 	if err != nil {
 		return err
 	}
+
 	var later error
 	if agent.uses(path) {
 		done.Cluster, later = agent.apply(ctx, done.diffJSON)
@@ -278,6 +293,9 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 			a.noteCluster(agent, done.Cluster)
 		default:
 			a.note("%s", a.whoApplies(path))
+			if elsewhere != "" {
+				a.note("but %s", elsewhere)
+			}
 		}
 	})
 	if err == nil && later != nil {
