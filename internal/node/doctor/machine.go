@@ -100,6 +100,10 @@ func machineFacts(ctx context.Context, files Files) *health.Machine {
 	hostname, _ := os.Hostname()
 	m.Unlisted = len(here) == 0
 	m.Probed = &kithtype.Checkup{Status: kithtype.Status{Name: cmp.Or(hostname, "this machine"), PeersPath: path}}
+	if keyFile != nil {
+		m.Probed.Locations = []kithtype.Location{{What: kithtype.LocationKey, Path: keyFile.Path}}
+	}
+
 	ports, delays := tryControlPorts(ctx, list, key)
 	for i, port := range ports {
 		if delays[i] > 0 {

@@ -100,7 +100,7 @@ func (d *diagnosis) views() (views []view) {
 		n := &d.nodes[i]
 		if others := n.keyDiffers(); len(others) > 1 { // that is its fault, not theirs
 			d.add(keyMismatch, n.Status.Name, "%s has another cluster key than %s", n.Status.Name, phrase.Some(others)).
-				remedy(": copy theirs to %s, and restart the node", n.keyFile())
+				remedy(": %s, and restart the node", n.takeKey())
 			continue
 		}
 
@@ -200,8 +200,31 @@ func (n *Report) keyDiffers() (names []string) {
 	return names
 }
 
-// keyFile returns where the cluster key of a node is by default.
+// takeKey returns how the node gets the cluster key of the others.
+func (n *Report) takeKey() string {
+	if path := n.keyFile(); path != "" {
+		return "copy theirs to " + path
+	}
+	return "give it theirs, in Config.Key or the file of $KITH_KEY_FILE"
+}
+
+// giveKey returns how a peer gets the node's cluster key.
+func (n *Report) giveKey(peer string) string {
+	if path := n.keyFile(); path != "" {
+		return fmt.Sprintf("copy the right one with `scp %s %s:%[1]s`", phrase.Word(path), peer)
+	}
+	return "give it the same key setting (Config.Key or $KITH_KEY_FILE) as " + n.Status.Name
+}
+
+// keyFile returns the file with the node's cluster key, "" if it uses none. For a release that does
+// not report the file, it returns the default.
 func (n *Report) keyFile() string {
+	for _, l := range n.Locations {
+		if l.What == kithtype.LocationKey {
+			return l.Path
+		}
+	}
+
 	// A relative path depends on the working directory, and a copy beside the state has no key.
 	path := n.Status.PeersPath
 	if !filepath.IsAbs(path) || strings.HasPrefix(filepath.Base(path), "peers-") && strings.HasPrefix(n.Status.Dir, filepath.Dir(path)) {
@@ -240,14 +263,13 @@ func (d *diagnosis) down(all []view) {
 			remedy("; start it at another one; %s", ifGone)
 	case v.Control.Failure == "key":
 		d.add(keyMismatch, v.Name, "%s at %s has another cluster key than %s", v.Name, v.Control.Address, origins(all)).
-			remedy(": copy the right one with `scp %s %s:%s`, and restart the node there",
-				phrase.Word(v.from.keyFile()), v.Name, phrase.Word(v.from.keyFile()))
+			remedy(": %s, and restart the node there", v.from.giveKey(v.Name))
 	case v.Control.Failure == "program":
 		d.add(portTaken, v.Name, "another program listens at %s, the control port of %s", v.Control.Address, v.Name).
 			remedy(": find it there with `ss -lntup`, and stop it or change the port in the peers list")
 	case v.Control.Failure == FailureRefused:
 		d.add(peerMissing, v.Name, "%s does not run: nothing listens at %s", v.Name, v.Control.Address).
-			remedy("; start it there, for example with `systemctl start kith`; %s", ifGone)
+			remedy("; start it there (your program, or an agent with `systemctl start kith`); %s", ifGone)
 	case v.Lookup.Failure == FailureUnknown:
 		d.add(peerMissing, v.Name, "%s does not answer, and DNS has no host %s", v.Name, v.Lookup.Address).
 			remedy(": start it, or correct the name in DNS or in the peers list; %s", ifGone)

@@ -93,7 +93,8 @@ func (d *diagnosis) keyFile(f *KeyFile) {
 	switch {
 	case f.Missing:
 		d.add(keyFileUnusable, "", "there is no cluster key").
-			remedy(": copy that of another node to %s, or make the first one with `kith keygen --output %[1]s`", f.Path)
+			remedy(": if the node has one elsewhere, name it with --key-file; "+
+				"otherwise copy that of another node to %s, or make the first one with `kith keygen --output %[1]s`", f.Path)
 	case f.Error != "":
 		d.add(keyFileUnusable, "", "%s; no node can start with it", f.Error)
 	case f.Reader != "":
@@ -112,12 +113,12 @@ func (d *diagnosis) ownPeer(m *Machine) {
 	switch p := m.Own; {
 	case m.Unlisted:
 		d.add(machineUnlisted, "", "no peer of the list has the name or an address of this machine (%s)", m.Probed.Status.Name).
-			remedy(": a node needs --name to start here")
+			remedy(": to run a new node here, add it to the list; a listed one needs Config.Name (--name)")
 	case p == nil:
 	case Answers(p.Control):
 		d.fine(aboutMachine, "%s runs here; for all checks, name an agent with --api", p.Name)
 	default:
 		d.add(nodeStopped, p.Name, "%s belongs here and does not run: nothing listens at %s", p.Name, p.Control.Address).
-			remedy("; start it, for example with `systemctl start kith`")
+			remedy("; start it (your program, or an agent with `systemctl start kith`)")
 	}
 }

@@ -82,8 +82,17 @@ func (id Identity) awaitsAddress() bool {
 }
 
 // unlisted returns the error for a list in which this node has no entry.
-func (id Identity) unlisted(list *peers.Peers) error {
+func (id Identity) unlisted(d *Decision) error {
 	const remedy = "set Config.Name (kith agent --name) to one of"
+
+	list, place := d.List, "the list"
+	switch d.Source {
+	case FromServer:
+		place = "the list on the server of $PEERS_SYNC_URL"
+	case FromFile:
+		place = d.File.Path + ", here and on a member"
+	}
+	ifNew := "if this node is new, add it to " + place
 
 	switch found, by := id.matches(list); {
 	case len(found) > 1:
@@ -93,7 +102,8 @@ func (id Identity) unlisted(list *peers.Peers) error {
 			"start the node when the network is up (systemd: Wants= and After=network-online.target), or %s: %s",
 			ErrNoMatchingPeer, remedy, describe(list.Peers))
 	case !id.isNamed():
-		return fmt.Errorf("%w no peer has this host's name or one of its addresses; %s: %s", ErrNoMatchingPeer, remedy, describe(list.Peers))
+		return fmt.Errorf("%w no peer has this host's name or one of its addresses; %s; if it is listed, %s: %s",
+			ErrNoMatchingPeer, ifNew, remedy, describe(list.Peers))
 	}
 
 	var wanted []string
@@ -103,7 +113,7 @@ func (id Identity) unlisted(list *peers.Peers) error {
 	if id.PID != 0 {
 		wanted = append(wanted, fmt.Sprintf("with PID %d", id.PID))
 	}
-	return fmt.Errorf("%w no peer %s; the list has: %s", ErrNoMatchingPeer, strings.Join(wanted, " and "), describe(list.Peers))
+	return fmt.Errorf("%w no peer %s; the list has: %s; %s", ErrNoMatchingPeer, strings.Join(wanted, " and "), describe(list.Peers), ifNew)
 }
 
 // chooseEntry sets d.Start and d.Self.
@@ -143,7 +153,7 @@ func (f Facts) chooseEntry(d *Decision) error {
 		d.Start, d.Self = d.List, self.Clone()
 		return nil
 	}
-	return f.unlisted(d.List)
+	return f.unlisted(d)
 }
 
 func byHost(list *peers.Peers, host string) (found []*peers.Peer) {
