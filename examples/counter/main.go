@@ -32,11 +32,12 @@ func main() {
 	flag.StringVar(&cfg.Advertise, "advertise", "", "stable host name of this replica")
 	listen := flag.String("listen", "localhost:8080", "serve /next at this address")
 	health := flag.String("health", "", "serve /livez, /readyz and /metrics at this address")
+	linger := flag.Duration("linger", 0, "at a stop, serve this long after /readyz has begun to fail")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, cfg, *listen, *health); err != nil && ctx.Err() == nil {
+	if err := run(ctx, cfg, *listen, *health, *linger); err != nil && ctx.Err() == nil {
 		log.Fatal(err)
 	} else if err != nil {
 		log.Print("stopping: ", err)
@@ -44,7 +45,7 @@ func main() {
 }
 
 // run serves until ctx or the node ends. The state is below $STATE_DIRECTORY.
-func run(ctx context.Context, cfg kith.Config, listen, health string) error {
+func run(ctx context.Context, cfg kith.Config, listen, health string, linger time.Duration) error {
 	node, err := kith.Start(ctx, cfg) // the first start waits here for the other replicas
 	if err != nil {
 		return err
@@ -76,10 +77,11 @@ func run(ctx context.Context, cfg kith.Config, listen, health string) error {
 	case err = <-failed:
 	}
 
-	// HTTP drains first, and then the node leaves. The probes are served until the end.
-	// The port closes now, so the load balancer must have dropped this replica; see preStop in
-	// kubernetes.yaml.
-	return errors.Join(err, api.Drain(), server.Shutdown(context.Background()), node.Leave(context.Background()))
+	// The load balancer must drop this replica before the port closes. One that checks /readyz needs
+	// -linger for that; see docs/balancers.md. A Service of Kubernetes has done so during preStop.
+	err = errors.Join(err, api.Drain())
+	time.Sleep(linger)
+	return errors.Join(err, server.Shutdown(context.Background()), node.Leave(context.Background()))
 }
 
 func newHandler(node *kith.Node) http.Handler {

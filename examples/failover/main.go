@@ -20,30 +20,44 @@ import (
 func main() {
 	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
 	flag.Parse()
+
+	if err := run(*name); err != nil {
+		log.Fatal(err) // only here, because it skips deferred calls
+	}
+}
+
+// run takes part in the group until a signal arrives or something fails.
+func run(name string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	node, err := kith.Start(ctx, kith.Config{Name: *name})
+	node, err := kith.Start(ctx, kith.Config{Name: name})
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	defer node.Leave(context.Background())
 
 	db := node.Group("db")
-	go func() { // Leave ends Lead; the signal does not
-		defer stop()
-		if err := db.Lead(context.Background(), 1, master); err != nil && ctx.Err() == nil {
-			log.Print(err)
-		}
-	}()
+	failed := make(chan error, 2)
+	go func() { failed <- db.Lead(context.Background(), 1, master) }() // Leave ends Lead; the signal does not
+	go func() { failed <- printMembers(ctx, db) }()
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-failed:
+		return err
+	}
+}
 
+// printMembers prints the group after each change, until ctx ends.
+func printMembers(ctx context.Context, db *group.Group) error {
 	for view, err := range db.Watch(ctx) {
 		if err != nil {
-			log.Print(err)
-			return
+			return err
 		}
 		fmt.Println("db:", inOrder(view.Members))
 	}
+	return nil
 }
 
 // master runs on one replica at a time: ctx ends before another replica becomes the master.

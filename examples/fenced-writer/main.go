@@ -35,30 +35,47 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
+	var err error
 	if *serve != "" {
-		if err := serveStore(ctx, *serve, *file); err != nil {
-			log.Fatal(err)
-		}
-		return
+		err = serveStore(ctx, *serve, *file)
+	} else {
+		err = run(ctx, *name, client{*url})
 	}
-	node, err := kith.Start(ctx, kith.Config{Name: *name})
 	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+// run is a replica. It writes until ctx or its input ends, or something fails.
+func run(ctx context.Context, name string, store client) error {
+	node, err := kith.Start(ctx, kith.Config{Name: name})
+	if err != nil {
+		return err
+	}
 	defer node.Leave(context.Background())
 
-	lines := make(chan string)
+	ctx, endOfInput := context.WithCancel(ctx)
+	defer endOfInput()
+	lines, inputErr := make(chan string), make(chan error, 1)
 	go func() {
-		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		in := bufio.NewScanner(os.Stdin)
+		for in.Scan() {
 			lines <- in.Text()
 		}
-		stop() // end of input
+		inputErr <- in.Err()
+		endOfInput()
 	}()
+
 	for ctx.Err() == nil {
-		if err := write(ctx, node, client{*url}, lines); err != nil && ctx.Err() == nil {
-			log.Print(err)
-			return
+		if err := write(ctx, node, store, lines); err != nil && ctx.Err() == nil {
+			return err
 		}
+	}
+	select {
+	case err := <-inputErr:
+		return err
+	default:
+		return nil
 	}
 }
 

@@ -39,6 +39,8 @@ func main() {
 	defer stop()
 	if err := run(ctx, cfg, *health); err != nil && ctx.Err() == nil {
 		log.Fatal(err)
+	} else if err != nil {
+		log.Print("stopping: ", err)
 	}
 }
 

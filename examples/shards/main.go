@@ -25,12 +25,20 @@ func main() {
 	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
 	addr := flag.String("http", "localhost:8080", "address of the service")
 	flag.Parse()
+
+	if err := run(*name, *addr); err != nil {
+		log.Fatal(err) // only here, because it skips deferred calls
+	}
+}
+
+// run serves until a signal arrives or something fails.
+func run(name, addr string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	node, err := kith.Start(ctx, kith.Config{Name: *name})
+	node, err := kith.Start(ctx, kith.Config{Name: name})
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	defer node.Leave(context.Background())
 
@@ -47,23 +55,21 @@ func main() {
 		fmt.Fprintf(w, "%d on %s\n", count, owner.Node)
 	})
 
-	server := &http.Server{Addr: *addr}
-	go func() {
-		log.Print(server.ListenAndServe())
-		stop() // log.Fatal would skip Leave
-	}()
-	go func() { // Leave ends Run; the signal does not
-		defer stop()
-		if err := visits.Run(context.Background(), own); err != nil {
-			log.Print(err)
-		}
-	}()
-	<-ctx.Done()
+	server := &http.Server{Addr: addr}
+	failed := make(chan error, 2)
+	go func() { failed <- server.ListenAndServe() }()
+	go func() { failed <- visits.Run(context.Background(), own) }() // Leave ends Run; the signal does not
+	select {
+	case <-ctx.Done():
+	case err = <-failed:
+	}
 
 	// Requests finish first. Then the deferred Leave hands the shards over.
+	// Behind a load balancer, fail /readyz and wait before this, as examples/chat does.
 	draining, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	server.Shutdown(draining)
+	return err
 }
 
 // counts is the state of a shard: the visits of each of its keys.

@@ -21,32 +21,46 @@ const workers = 3
 func main() {
 	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
 	flag.Parse()
+
+	if err := run(*name); err != nil {
+		log.Fatal(err) // only here, because it skips deferred calls
+	}
+}
+
+// run takes part in the group until a signal arrives or something fails.
+func run(name string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	node, err := kith.Start(ctx, kith.Config{Name: *name})
+	node, err := kith.Start(ctx, kith.Config{Name: name})
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	defer node.Leave(context.Background())
 
 	api := node.Group("api")
-	go func() { // Leave ends Lead; the signal does not
-		defer stop()
-		if err := api.Lead(context.Background(), workers, work); err != nil && ctx.Err() == nil {
-			log.Print(err)
-		}
-	}()
+	failed := make(chan error, 2)
+	go func() { failed <- api.Lead(context.Background(), workers, work) }() // Leave ends Lead; the signal does not
+	go func() { failed <- printMembers(ctx, api) }()
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-failed:
+		return err
+	}
+}
 
+// printMembers prints the group after each change, until ctx ends.
+func printMembers(ctx context.Context, api *group.Group) error {
 	for view, err := range api.Watch(ctx) {
 		if err != nil {
-			log.Print(err)
-			return
+			return err
 		}
 		members := view.Members
 		working := min(workers, len(members))
 		fmt.Println("working:", names(members[:working]), "waiting:", names(members[working:]))
 	}
+	return nil
 }
 
 // work runs on three replicas at a time: ctx ends before another replica takes over. A replica

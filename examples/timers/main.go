@@ -28,12 +28,20 @@ func main() {
 	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
 	addr := flag.String("http", "localhost:8080", "address of the service")
 	flag.Parse()
+
+	if err := run(*name, *addr); err != nil {
+		log.Fatal(err) // only here, because it skips deferred calls
+	}
+}
+
+// run serves until a signal arrives or something fails.
+func run(name, addr string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	node, err := kith.Start(ctx, kith.Config{Name: *name})
+	node, err := kith.Start(ctx, kith.Config{Name: name})
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	defer node.Leave(context.Background())
 
@@ -50,23 +58,21 @@ func main() {
 		forward(w, r, set, event{Cancel: r.PathValue("id")})
 	})
 
-	server := &http.Server{Addr: *addr}
-	go func() {
-		log.Print(server.ListenAndServe())
-		stop() // log.Fatal would skip Leave
-	}()
-	go func() { // Leave ends Run; the signal does not
-		defer stop()
-		if err := set.Run(context.Background(), own); err != nil {
-			log.Print(err)
-		}
-	}()
-	<-ctx.Done()
+	server := &http.Server{Addr: addr}
+	failed := make(chan error, 2)
+	go func() { failed <- server.ListenAndServe() }()
+	go func() { failed <- set.Run(context.Background(), own) }() // Leave ends Run; the signal does not
+	select {
+	case <-ctx.Done():
+	case err = <-failed:
+	}
 
 	// Requests finish first. Then the deferred Leave hands the shards over.
+	// Behind a load balancer, fail /readyz and wait before this, as examples/chat does.
 	draining, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	server.Shutdown(draining)
+	return err
 }
 
 // forward sends an event to the owner of the request's timer, and replies with the owner's name.

@@ -22,37 +22,48 @@ func main() {
 	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
 	address := flag.String("address", "", "the floating IP, which belongs to the project already")
 	flag.Parse()
+
+	if err := run(*name, *address); err != nil {
+		log.Fatal(err) // only here, because it skips deferred calls
+	}
+}
+
+// run competes for the address until a signal arrives or something fails.
+func run(name, address string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
 	client, err := openstack.Login(ctx, openstack.Options{})
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	defer client.Close()
-	node, err := kith.Start(ctx, kith.Config{Name: *name})
+	node, err := kith.Start(ctx, kith.Config{Name: name})
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	defer node.Leave(context.Background())
-	if err := node.Ready(ctx); err != nil {
-		log.Print(err)
-		return
+	if err := node.Ready(ctx); ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return err
 	}
 	fmt.Printf("%s is ready\n", node.Name())
 
-	ip := cluster.FloatingIP{Client: client, Address: *address}
+	ip := cluster.FloatingIP{Client: client, Address: address}
+	failed := make(chan error, 1)
 	go func() { // Leave ends Lead; the signal does not
-		defer stop()
-		err := ip.Lead(context.Background(), node, "web", func(ctx context.Context) error {
-			fmt.Printf("%s serves at %s\n", node.Name(), *address)
+		failed <- ip.Lead(context.Background(), node, "web", func(ctx context.Context) error {
+			fmt.Printf("%s serves at %s\n", node.Name(), address)
 			<-ctx.Done() // a real service works here
 			fmt.Printf("%s has stopped\n", node.Name())
 			return nil
 		})
-		if err != nil && ctx.Err() == nil {
-			log.Print(err)
-		}
 	}()
-	<-ctx.Done()
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-failed:
+		return err
+	}
 }
