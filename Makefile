@@ -84,7 +84,7 @@ test: ## run the short tests; needs only Go; PACKAGES=./kv selects
 
 # All tests of all modules, the short ones with the race detector. EXCEPT=DIR,DIR leaves out packages or
 # modules, PACKAGES= the root module, and MODULES= the others.
-test-all: tools hosts-tools ## run all tests of all modules
+test-all: tools hosts-tools $(if $(BRIEF),,balancers) ## run all tests of all modules
 	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
 
 # With "make test-race mixed", this has all that BRIEF=1 leaves out.
@@ -101,7 +101,7 @@ test-impatient: tools ## give up calls while nodes restart; MINUTES=10
 
 # The long tests of the root module with the race detector, except the simulations.
 .PHONY: test-race
-test-race: tools hosts-tools ## run the long tests with the race detector
+test-race: tools hosts-tools balancers ## run the long tests with the race detector
 	$(RUN) -race -except internal/mutation,tests/install,examples/demo all $(PACKAGES)
 
 # The demo, the short tests and a few seeds with the newest release of Go.
@@ -446,6 +446,12 @@ generate: ## regenerate code after a change of state.proto
 # Installs the programs that tests need; see .ci/tools.
 tools:
 	@.ci/tools
+
+# For TestBalancers, which CI leaves to the release check.
+.PHONY: balancers
+balancers:
+	@{ command -v haproxy && command -v nginx; } >/dev/null 2>&1 || ./.ci/install haproxy nginx || \
+		echo "haproxy or nginx could not be installed, which TestBalancers needs"
 
 # For TestHosts, which is skipped without them.
 hosts-tools:

@@ -75,6 +75,7 @@ func (n *Node) Close() error {
 // Stop a program in this order: drain its HTTP servers, call Leave, and only then end what its
 // handlers need, such as workers and databases. Do not call Unhandle or end the context of Lead
 // before. Leave logs how many messages from [Node.Send] it has accepted but not handled.
+// Behind a load balancer, fail /readyz and wait before the servers close; see docs/balancers.md.
 //
 //  1. [Node.CheckReady] fails. The node removes the instances of its services, then drains its
 //     shards and hands them over; see shard.Set.Run.

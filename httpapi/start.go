@@ -295,6 +295,9 @@ func (s *Server) Done() <-chan struct{} { return s.done }
 // Drain ends the API, and leaves the port of Config.HealthAddr open until Close. There /readyz
 // fails from now on, and /livez and /metrics work while the node leaves. Drain blocks while
 // requests in progress finish, a few seconds at most; see [Serve]. It returns what Close will.
+//
+// Behind a load balancer that checks /readyz, call Drain, wait until the balancer has noticed, and
+// only then shut the program's own server down; see docs/balancers.md.
 func (s *Server) Drain() error {
 	s.drain()
 	<-s.drained

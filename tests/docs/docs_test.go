@@ -8,7 +8,6 @@ package docs
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,15 +47,7 @@ func readFile(t *testing.T, path string) string {
 // pages returns the README and the pages of docs, relative to the root of the repository.
 func pages(t *testing.T) []string {
 	t.Helper()
-	all := []string{"README.md"}
-	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
-		files, err := fs.Glob(os.DirFS(root), pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, files...)
-	}
-	return all
+	return glob(t, "README.md", "docs/*.md", "docs/*/*.md")
 }
 
 // pageBlocks returns the fenced blocks of a page.
@@ -113,16 +104,10 @@ func run(t *testing.T, dir string, env []string, name string, args ...string) st
 	return string(out)
 }
 
-// build builds a program with the kith of this repository, and returns its path.
+// build builds a program of one file, and returns its path.
 func build(t *testing.T, source string) string {
 	t.Helper()
-	dir := t.TempDir()
-	file, program := filepath.Join(dir, "main.go"), filepath.Join(dir, "program")
-	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, root, nil, "go", "build", "-o", program, file)
-	return program
+	return program{main: source}.build(t)
 }
 
 var imports = map[string]string{

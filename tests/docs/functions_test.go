@@ -29,7 +29,7 @@ func TestPythonFunction(t *testing.T) {
 	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
 	agent := start(t, dir, env, kith, "agent", "--standalone", "--http", "127.0.0.1:"+port)
 	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
-	start(t, dir, env, "python3", script)
+	function := start(t, dir, env, "python3", script)
 	wait.Until(t, "the function is offered", func() bool { return strings.Contains(run(t, dir, env, kith, "functions"), "add") })
 	if err := exec.Command(kith, "call", "--api", "127.0.0.1:"+port, "add", "no numbers").Run(); err == nil {
 		t.Error("a wrong argument is no error")
@@ -38,6 +38,13 @@ func TestPythonFunction(t *testing.T) {
 		if sum := run(t, dir, env, kith, "call", "add", "[1, 2, 3]"); sum != "6" {
 			t.Errorf("the sum is %q", sum)
 		}
+	}
+
+	if err := agent.Signal(os.Interrupt); err != nil {
+		t.Fatal(err)
+	}
+	if function.AwaitExit(t) == 0 {
+		t.Error("the exit status is 0 after the agent has stopped")
 	}
 }
 

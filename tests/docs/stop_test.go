@@ -7,6 +7,19 @@ import (
 	"testing"
 )
 
+// balancerWait matches the wait of a program for its load balancer.
+const balancerWait = `time\.Sleep\((\d+) \* time\.Second\)`
+
+// findInt returns the number that the group of a pattern matches first.
+func findInt(t *testing.T, text, pattern string) int {
+	t.Helper()
+	n, err := strconv.Atoi(substitute(t, text, `(?s:^.*?)`+pattern+`(?s:.*)`, "$1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
 // TestStopTimeouts checks that the units and manifests give their processes more time to stop than
 // docs/operations.md says they need.
 func TestStopTimeouts(t *testing.T) {
@@ -30,6 +43,9 @@ func TestStopTimeouts(t *testing.T) {
 		}
 
 		want, _ := strconv.Atoi(needed[1])
+		if file == "docs/deploy.md" {
+			want += findInt(t, text, balancerWait) + findInt(t, readFile(t, root+"/docs/forwarding.md"), `draining, .* (\d+)\*time.Second`)
+		}
 		for _, m := range settings {
 			if got, _ := strconv.Atoi(m[1]); got <= want {
 				t.Errorf("%s has %s, but a stop can take %d s", file, m[0], want)

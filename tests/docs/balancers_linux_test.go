@@ -1,0 +1,286 @@
+package docs
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/wait"
+)
+
+const balancersPage = "docs/balancers.md"
+
+// shopProgram returns the program of deploy.md, with the parts of forwarding.md where its comments say.
+func shopProgram(t *testing.T) program {
+	t.Helper()
+	all := programs(t)
+	shop, web := all["docs/deploy.md"], all["docs/forwarding.md"].main
+	work := substitute(t, web, `(?s).*(\trouter := .*)\tselect {.*`, "$1")
+	shutdown := substitute(t, web, `(?s).*(\tdraining, .*)\treturn .*`, "$1")
+
+	for pattern, replacement := range map[string]string{
+		`import \(`:                   `$0 "fmt"; "net/http"; "github.com/kith-go/kith/forward"`,
+		`kith.Config{`:                `$0 Name: os.Getenv("NAME"),`,
+		`// Start your work here.*`:   `addr := ":8080";` + substitute(t, work, `\tleaders := `, "addRoutes(router);$0"),
+		`// Shut your HTTP server .*`: shutdown,
+	} {
+		shop.main = substitute(t, shop.main, pattern, replacement)
+	}
+	shop.others["routes.go"] = readFile(t, "testdata/routes.go.txt")
+	return shop
+}
+
+// TestPortOutlastsReadiness holds programs in their wait for the balancer. They must be unready then,
+// and still serve.
+func TestPortOutlastsReadiness(t *testing.T) {
+	long.Test(t)
+	all := programs(t)
+	for name, tt := range map[string]struct {
+		program
+		path    string
+		hasFlag bool
+	}{
+		"deploy":     {shopProgram(t), "/hello/ann", false},
+		"forwarding": {all["docs/forwarding.md"], "/hello/ann", true},
+		"chat":       {all["examples/chat"], "/", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name != "deploy" {
+				long.Costly(t)
+			}
+			config := firstBlock(t, balancersPage, "haproxy", "")
+			needed := findInt(t, config, `inter (\d+)s`) * findInt(t, config, `fall (\d+)`)
+			if waits := findInt(t, tt.main, balancerWait); waits <= needed {
+				t.Errorf("the program waits %d s, but haproxy needs %d s", waits, needed)
+			}
+
+			tt.main = substitute(t, tt.main, balancerWait, `println("in the wait"); os.Stdin.Read(make([]byte, 1))`)
+			s := newSandbox(t)
+			var args []string
+			if tt.hasFlag {
+				args = []string{"-health", s.health}
+			}
+			replica, endWait := s.start(t, tt.confined().build(t), args...)
+			awaitOK(t, s.health+"/readyz")
+			awaitOK(t, s.addr+tt.path)
+
+			terminate(t, replica)
+			wait.Until(t, "the program waits", func() bool { return replica.contains("in the wait") })
+			http.DefaultClient.CloseIdleConnections()
+			if code, body := get(t, "http://"+s.health+"/readyz", ""); code != http.StatusServiceUnavailable {
+				t.Errorf("/readyz: %d %s", code, body)
+			}
+			if code, body := get(t, "http://"+s.addr+tt.path, ""); code != http.StatusOK {
+				t.Errorf("%s: %d %s", tt.path, code, body)
+			}
+
+			endWait()
+			if code := replica.AwaitExit(t); code != 0 {
+				t.Errorf("the exit status is %d", code)
+			}
+		})
+	}
+}
+
+// TestBalancers restarts each replica of the guides' program behind the real balancers, as configured
+// in the manual. Every request must succeed, and run once.
+func TestBalancers(t *testing.T) {
+	long.Costly(t)
+	port, healthPort := fmt.Sprint(ports.Reserve(t)), fmt.Sprint(ports.Reserve(t))
+	local := strings.NewReplacer("10.0.0.", "127.0.0.", "8080", port, "2034", healthPort)
+	fronts := map[string]string{"haproxy": startHAProxy(t, local), "nginx": startNginx(t, local)}
+	rejoin := time.Duration(findInt(t, readFile(t, root+"/"+balancersPage), `give the balancer (\d+) s`)) * time.Second
+
+	executable, shared := shopProgram(t).confined().build(t), t.TempDir()
+	writeReadmePeers(t, shared)
+	var machines []sandbox
+	var replicas []*log // also those that have ended
+	for i, name := range []string{"alpha", "bravo", "charlie"} {
+		host := fmt.Sprintf("127.0.0.%d:", i+1)
+		m := sandbox{dir: t.TempDir(), name: name, addr: host + port, health: host + healthPort}
+		save(t, m.dir, "peers.json", readFile(t, shared+"/peers.json"))
+		replica, _ := m.start(t, executable)
+		machines, replicas = append(machines, m), append(replicas, replica)
+	}
+	printed := func(text string) (n int) {
+		for _, r := range replicas {
+			n += strings.Count(r.Stdout.String(), text)
+		}
+		return n
+	}
+	for _, m := range machines {
+		awaitOK(t, m.health+"/readyz")
+	}
+	time.Sleep(rejoin)
+
+	var clients sync.WaitGroup
+	var sent atomic.Int64
+	defer clients.Wait()
+	ordering, stopOrders := context.WithCancel(t.Context())
+	defer stopOrders()
+	for name, front := range fronts {
+		awaitOK(t, front+"/hello/ann")
+		checkWebSocket(t, front)
+		checkHangUp(t, front, printed)
+		for range 4 {
+			clients.Go(func() {
+				for tick := time.Tick(20 * time.Millisecond); ordering.Err() == nil; <-tick {
+					sent.Add(1)
+					if err := postOrder(front); err != nil {
+						t.Errorf("%s: %v", name, err)
+						return
+					}
+				}
+			})
+		}
+	}
+
+	for i, m := range machines {
+		for _, addr := range []string{fronts["haproxy"], fronts["nginx"], m.addr} { // the last one delays Shutdown
+			wantLine(t, open(t, addr+"/events", nil).Body, "data: first\n")
+		}
+		terminate(t, replicas[i])
+		if code := replicas[i].AwaitExit(t); code != 0 {
+			t.Errorf("the exit status of %s is %d", m.name, code)
+		}
+
+		replica, _ := m.start(t, executable)
+		replicas = append(replicas, replica)
+		awaitOK(t, m.health+"/readyz")
+		time.Sleep(rejoin)
+	}
+
+	stopOrders()
+	clients.Wait()
+	for _, r := range replicas[len(machines):] {
+		r.Kill() // completes its output
+	}
+	if ran := printed("order "); ran != int(sent.Load()) {
+		t.Errorf("%d orders have run", ran)
+	}
+	t.Logf("%d orders were sent", sent.Load())
+}
+
+// startHAProxy runs the configuration of the manual, and returns its address.
+func startHAProxy(t *testing.T, local *strings.Replacer) string {
+	dir, addr := t.TempDir(), ports.Addr(t)
+	config := substitute(t, local.Replace(firstBlock(t, balancersPage, "haproxy", "")), `bind :80`, "bind "+addr)
+	start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", save(t, dir, "haproxy.cfg", config))
+	return addr
+}
+
+// startNginx runs the configuration of the manual, and returns its address.
+func startNginx(t *testing.T, local *strings.Replacer) string {
+	dir, addr := t.TempDir(), ports.Addr(t)
+	config := substitute(t, local.Replace(firstBlock(t, balancersPage, "nginx", "")), `listen 80`, "listen "+addr)
+	for _, module := range []string{"client_body", "proxy", "fastcgi", "scgi", "uwsgi"} {
+		config += module + "_temp_path temp;\n"
+	}
+
+	config = "daemon off; master_process off; pid pid; events {} http { access_log off;\n" + config + "}"
+	start(t, dir, nil, need.Program(t, "nginx", "nginx"), "-p", dir, "-e", "stderr", "-c", save(t, dir, "nginx.conf", config))
+	return addr
+}
+
+// postOrder sends a request that neither the client nor a balancer may retry.
+func postOrder(addr string) error {
+	order, client := rand.Text(), http.Client{Timeout: wait.Patience}
+	reply, err := client.Post("http://"+addr+"/order", "text/plain", strings.NewReader(order))
+	if err != nil {
+		return err
+	}
+	defer reply.Body.Close()
+
+	if body, err := io.ReadAll(reply.Body); err != nil || string(body) != order {
+		return fmt.Errorf("%s: %q, %v", reply.Status, body, err)
+	}
+	return nil
+}
+
+// checkWebSocket upgrades a connection, and sends data both ways.
+func checkWebSocket(t *testing.T, addr string) {
+	t.Helper()
+	reply := open(t, addr+"/socket", http.Header{
+		"Connection":        {"Upgrade"},
+		"Upgrade":           {"websocket"},
+		"Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="},
+	})
+	conn, ok := reply.Body.(io.ReadWriter)
+	if !ok {
+		t.Fatalf("%s does not upgrade: %s", addr, reply.Status)
+	}
+	fmt.Fprint(conn, "ping\n")
+	wantLine(t, conn, "ping\n")
+}
+
+// checkHangUp leaves a request before its reply has begun. printed counts a text in the replicas' output.
+func checkHangUp(t *testing.T, addr string, printed func(string) int) {
+	t.Helper()
+	before := printed("the poll waits")
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	fmt.Fprint(conn, "GET /poll HTTP/1.1\r\nHost: shop\r\n\r\n")
+	wait.Until(t, "the handler runs", func() bool { return printed("the poll waits") > before })
+	conn.Close()
+	wait.Until(t, "the handler sees the hang-up", func() bool { return printed("the poll has ended") > before })
+}
+
+// open returns a reply whose body stays open for wait.Patience, or until the test ends.
+func open(t *testing.T, target string, header http.Header) *http.Response {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
+	t.Cleanup(cancel)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+target, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	maps.Copy(req.Header, header)
+
+	reply, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	context.AfterFunc(ctx, func() { reply.Body.Close() })
+	return reply
+}
+
+func wantLine(t *testing.T, r io.Reader, want string) {
+	t.Helper()
+	if line, err := bufio.NewReader(r).ReadString('\n'); line != want {
+		t.Fatalf("got %q and %v, want %q", line, err, want)
+	}
+}
+
+// awaitOK waits for status 200 from HOST:PORT/PATH.
+func awaitOK(t *testing.T, target string) {
+	t.Helper()
+	wait.Until(t, target+" answers", func() bool {
+		reply, err := http.Get("http://" + target)
+		return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
+	})
+}
+
+func terminate(t *testing.T, replica *log) {
+	t.Helper()
+	if err := replica.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+}
