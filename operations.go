@@ -13,7 +13,7 @@ import (
 // Backup writes a copy of the whole replicated state to w: everything that was acknowledged before
 // the call, as of one revision. The cluster continues meanwhile, and this node needs memory for the
 // changes until Backup returns. The copy ends with a checksum; `kith restore` begins a new cluster
-// with it.
+// with it. The copy has no deleted or replaced values of keys.
 //
 // Backup blocks until w has accepted everything; the end of ctx stops it between two writes to w.
 // After an error w has an incomplete copy, or nothing. Errors: those of [Node.Ready], of w, and the

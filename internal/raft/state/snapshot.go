@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tidwall/btree"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kith-go/kith/internal/raft/state/keytree"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -56,6 +57,27 @@ func (m *Machine) Snapshot() *Snapshot {
 	}
 	slices.SortFunc(s.proposers, func(a, b proposer) int { return cmp.Compare(a.id, b.id) })
 	return s
+}
+
+// WithoutHistory returns a snapshot that has no deleted or replaced values. It lacks the changes
+// that are kept for watches, and the results that are kept for retries, with the values that they
+// have read. No member can continue with it (S8); [Machine.StartCluster] discards both anyway.
+func (s *Snapshot) WithoutHistory() *Snapshot {
+	bare := &Snapshot{
+		cluster:   s.cluster,
+		observers: s.observers,
+		sessions:  s.sessions,
+		items:     s.items,
+		queues:    s.queues,
+		events:    s.events,
+	}
+	proto.Merge(&bare.header, &s.header)
+	bare.header.Compacted = bare.header.Revision
+
+	for _, p := range s.proposers {
+		bare.proposers = append(bare.proposers, proposer{id: p.id, member: p.member, incarnation: p.incarnation, low: p.low})
+	}
+	return bare
 }
 
 // Index returns the index of the last entry that the snapshot covers.

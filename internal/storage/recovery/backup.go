@@ -41,7 +41,8 @@ type Info struct {
 	Version  string    `json:"version"` // of kith
 }
 
-// Write writes a backup. It returns the cause of ctx if that ends between two writes to w.
+// Write writes a backup, which omits the history of s. It returns the cause of ctx if that ends
+// between two writes to w.
 func Write(ctx context.Context, w io.Writer, s *state.Snapshot, now time.Time, version string) error {
 	w = contextWriter{ctx, w}
 	info, err := json.Marshal(Info{s.Cluster().GetId(), s.Revision(), s.Len(), now.UTC().Truncate(time.Second), version})
@@ -53,7 +54,7 @@ func Write(ctx context.Context, w io.Writer, s *state.Snapshot, now time.Time, v
 	if _, err := io.WriteString(all, backupMagic+format+string(info)+"\n"); err != nil {
 		return err
 	}
-	if _, err := s.WriteTo(all); err != nil {
+	if _, err := s.WithoutHistory().WriteTo(all); err != nil {
 		return err
 	}
 	_, err = w.Write(sum.Sum(nil))
