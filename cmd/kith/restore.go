@@ -42,7 +42,10 @@ fencing tokens keep growing.
 FILE may be a pipe, or "-" for standard input; no copy of it is written to a disk. The
 directory must be empty, unless --replace is given: then the node's former state stays in
 it, in files whose names end in ".lost-" and the time. Run this as the user that runs the
-agent, or give that user the new directories afterwards. No agent needs to run.`,
+agent, or give that user the new directories afterwards. No agent needs to run.
+
+DIR is the node's --dir or Config.Dir. A node without that setting logs its directory when
+it starts. If the command is interrupted, run it again.`,
 		Example: `  kith restore /var/backups/kith --dir /var/lib/kith/shop/alpha --name alpha
   gunzip < kith.gz | kith restore - --dir /var/lib/kith/shop/alpha --name alpha --yes
   kith agent --name alpha --dir /var/lib/kith/shop/alpha`,
@@ -130,20 +133,28 @@ func (n *newCluster) restore(ctx context.Context, path string) error {
 		return err
 	}
 
-	open := b.CreateDirectory
-	if n.replace {
-		open = b.ReplaceDirectory
-	}
-	d, err := open(n.dir, n.name)
+	err = recovery.CheckDirectory(n.dir, n.replace)
 	if errors.Is(err, recovery.ErrHasState) {
 		return fmt.Errorf("%w; name a new directory, or add --replace", err)
 	}
 	if err != nil {
 		return err
 	}
-	defer d.Close()
 	n.note("%s has %s.", backupName(path), describeBackup(b.Info))
-	return n.start(ctx, d, "Changes after the backup are lost.")
+	if err := n.confirmStart(ctx, n.name, "Changes after the backup are lost."); err != nil {
+		return err
+	}
+
+	open := b.CreateDirectory
+	if n.replace {
+		open = b.ReplaceDirectory
+	}
+	d, err := open(n.dir, n.name)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return n.start(d)
 }
 
 // listFiles returns a line for each file of a directory, because a container has no ls.
@@ -164,7 +175,11 @@ func (n *newCluster) recover(ctx context.Context) error {
 	defer d.Close()
 	n.note("%s is the state of %s in cluster %s: term %d, index %d, %s.", n.dir, d.Name, d.State.Cluster().GetId(),
 		d.State.Term(), d.State.Index(), phrase.Count(d.State.Len(), "key"))
-	return n.start(ctx, d, "Do this only if a majority of the voters is lost for good: if they return, two clusters exist.")
+	const warning = "Do this only if a majority of the voters is lost for good: if they return, two clusters exist."
+	if err := n.confirmStart(ctx, d.Name, warning); err != nil {
+		return err
+	}
+	return n.start(d)
 }
 
 func (n *newCluster) reset(ctx context.Context) error {
@@ -183,12 +198,14 @@ func (n *newCluster) reset(ctx context.Context) error {
 	return n.print(result, func() { n.say("the former state is now %s", former) })
 }
 
-// start begins the cluster, if the user agrees.
-func (n *newCluster) start(ctx context.Context, d *recovery.Directory, warning string) error {
-	n.note("A new cluster will begin with it. Its first member is %s.\n%s", d.Name, warning)
-	if err := n.confirm(ctx); err != nil {
-		return err
-	}
+// confirmStart asks the user whether to begin a cluster with this first member.
+func (n *newCluster) confirmStart(ctx context.Context, name, warning string) error {
+	n.note("A new cluster will begin with it. Its first member is %s.\n%s", name, warning)
+	return n.confirm(ctx)
+}
+
+// start begins the cluster.
+func (n *newCluster) start(d *recovery.Directory) error {
 	former, err := d.StartCluster(time.Now())
 	if err != nil {
 		return err

@@ -10,3 +10,9 @@ func NewCluster(name string, pid uint32, now time.Time) Identity {
 	id.Formed = now.UnixMilli()
 	return id
 }
+
+// BeganWithData reports whether the identity comes from [NewCluster]. It is false for those of
+// release 0.3.0, which cannot be told from a cluster of one.
+func (id Identity) BeganWithData() bool {
+	return id.isMember() && len(id.Record.Members) == 1 && id.RaftID == 1 && id.Formed != 0 && !id.Alone
+}

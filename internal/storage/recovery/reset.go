@@ -3,7 +3,6 @@ package recovery
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -21,9 +20,9 @@ import (
 // an interruption, another call completes the change.
 func Reset(path string, confirm func() error) (former string, err error) {
 	// An interrupted restore is state, too: OpenDirectory would complete it.
-	names := append(store.StateFiles(), identityFile, newDir)
+	names := append(store.StateFiles(), identityFile, newDir, intentFile)
 	if !slices.ContainsFunc(names, func(name string) bool { return exists(filepath.Join(path, name)) }) {
-		return "", fmt.Errorf("%s has no state of a node: nothing was changed", path)
+		return "", fmt.Errorf("%s has no state of a node: nothing was changed%s", path, statesBelow(path))
 	}
 
 	l, err := lock(path)
@@ -35,7 +34,7 @@ func Reset(path string, confirm func() error) (former string, err error) {
 	if err := confirm(); err != nil {
 		return "", err
 	}
-	if err := os.RemoveAll(filepath.Join(path, newDir)); err != nil {
+	if err := discardStaged(path); err != nil {
 		return "", err
 	}
 
