@@ -63,6 +63,9 @@ type Decision struct {
 	OtherKeys []Key
 	// Former is the last run of a node that joins. It is zero if there was none.
 	Former Run
+	// Restored are the unused restores for its name in default directories, if it has no last run.
+	// They may be for other services. Only [Resolve] sets this field.
+	Restored []Run
 
 	// Cluster is the configured label, or that of the run in which the node has joined.
 	Cluster string

@@ -15,6 +15,10 @@
 // has another label and also another key or peers file, or if only a port on loopback is the same.
 // Clusters on loopback whose peers files both exist take turns on a port without a report.
 //
+// A node without state also fails beside a restore for its name that is unfinished, or not in its
+// directory. It looks in Config.Dir, else in the parent of the default directories, and two levels
+// below. In another service's place, only a restore with the node's label and port counts.
+//
 // These rules apply if several services share their paths:
 //
 //   - A file is another cluster's if it has no control address in common with the node's lists, and is

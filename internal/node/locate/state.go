@@ -22,6 +22,8 @@ var ErrUnclear = errors.New("cannot identify this node's state directory")
 // ErrOtherCluster means that the configured directory belongs to a node of another cluster.
 var ErrOtherCluster = errors.New("it belongs to another cluster")
 
+const inMemoryWarning = "a cluster of one keeps its state in memory: a restart loses all keys, and fencing tokens repeat"
+
 // LeftBehind is state that may be this node's, although the operator seems to want another one.
 type LeftBehind struct {
 	// Dir is its directory, "" if there is none.
@@ -66,8 +68,7 @@ func (f Facts) chooseDir(d *Decision) {
 	switch {
 	case len(d.Start.Peers) < 2 && !f.Durable:
 		d.Dir.Reason = "a cluster of one keeps its state in memory"
-		d.warn("a cluster of one keeps its state in memory: a restart loses all keys, and fencing tokens repeat",
-			"remedy", "set Config.Dir (kith agent --dir)")
+		d.warn(inMemoryWarning, "remedy", "set Config.Dir (kith agent --dir)")
 	case f.ParentErr != nil:
 		d.DirErr = f.ParentErr
 	default:

@@ -34,6 +34,8 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 		if d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS); err != nil {
 			return nil, false, err
 		}
+	} else if i := slices.IndexFunc(d.Restored, cfg.hasOwnPort); i >= 0 {
+		d.Former = d.Restored[i] // the first member of a restored cluster has no member to join
 	}
 
 	// The seeds lead only to their own port. Another node of this machine may have that, even if it is stopped.
@@ -46,6 +48,13 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 
 	list, err := self.Join(ctx, cfg.Contacts, cfg.JoinPort, d.Former)
 	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, false, err
+}
+
+// hasOwnPort reports whether the entry of a run has the port that the node's settings lead to.
+func (cfg Config) hasOwnPort(run locate.Run) bool {
+	port, err := endpoint.SeedPort(cfg.JoinPort, cfg.Contacts)
+	entry := run.Entry(run.Name)
+	return err == nil && entry != nil && entry.Port == port
 }
 
 // discover looks for the expected nodes, and sets own.List to what it records.

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/peers"
+)
+
+func TestRefusedRestoreLeavesNoMark(t *testing.T) {
+	backup, parent := filepath.Join("..", "..", "testdata", "0.9.0", "backup"), t.TempDir()
+	wantEntries := func(n int) {
+		t.Helper()
+		if entries, err := os.ReadDir(parent); err != nil || len(entries) != n {
+			t.Fatalf("the directory has %v, %v", entries, err)
+		}
+	}
+
+	state := filepath.Join(parent, "kith", "alpha")
+	for _, dir := range []string{parent, state} {
+		cli(t, "restore", backup, "--dir", dir, "--name", "alpha").want(t, exitUsage, "nothing was changed")
+		cli(t, "recover", "--dir", dir, "--yes").want(t, exitFailed)
+		wantEntries(0)
+	}
+
+	// A node without --dir has run here, so the errors name its directory.
+	if err := os.MkdirAll(state, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := statedir.Claim(disk.System{}, state, statedir.Node{Name: "alpha"}); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"restore", backup, "--name", "alpha", "--replace"}, {"recover"}, {"reset"}} {
+		cli(t, append(args, "--dir", parent, "--yes")...).want(t, exitFailed, state)
+		wantEntries(1)
+	}
+}
+
+// A node without --dir stops beside a restore in the parent, and uses one in its own directory, also
+// if it has no list and may not form a cluster.
+func TestRestoreWithoutDir(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	needSignals(t)
+	self := peers.Peer{IPAddr: "127.0.0.1", Port: ports.Reserve(t)}
+	agent := []string{"agent", "--json", "--http", "127.0.0.1:0", "--name", "alpha", "--insecure"}
+
+	old, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	list := fmt.Sprintf(`{"replicas": [{"pid": 1, "name": "alpha", "ip_address": "127.0.0.1", "port": %d}]}`, self.Port)
+	if err := os.WriteFile(filepath.Join(old, "peers.json"), []byte(list), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p := launch(t, old, append(agent, "--dir", "state")...)
+	api := p.ready(t).HTTP
+	cli(t, "set", "motd", "hello", "--api", api).want(t, exitOK)
+	wait.Until(t, "a backup has the agreed list", func() bool {
+		cli(t, "backup", backup, "--api", api).want(t, exitOK)
+		text, _ := os.ReadFile(backup)
+		return strings.Contains(string(text), "ip_address")
+	})
+	p.signal(t, syscall.SIGTERM)
+	p.wait(t)
+
+	home := t.TempDir()
+	parent, own := filepath.Join(home, ".state"), filepath.Join(home, ".state", "kith", "alpha")
+	agent = append(agent, "--join", self.ControlEndpoint(), "--no-bootstrap")
+	cli(t, "restore", backup, "--dir", parent, "--name", "alpha", "--yes").want(t, exitOK)
+	if p := launch(t, home, agent...); p.wait(t) != exitFailed || !strings.Contains(p.err.String(), own) {
+		t.Fatalf("beside the restore: %s", p.err)
+	}
+
+	cli(t, "restore", backup, "--dir", own, "--name", "alpha", "--yes").want(t, exitOK)
+	cli(t, "get", "motd", "--api", launch(t, home, agent...).ready(t).HTTP).want(t, exitOK, "hello")
+}
