@@ -46,7 +46,7 @@ func TestRefusedRestoreLeavesNoMark(t *testing.T) {
 }
 
 // A node without --dir stops beside a restore in the parent, and uses one in its own directory, also
-// if it has no list and may not form a cluster.
+// if it has no list and would otherwise wait for the expected nodes.
 func TestRestoreWithoutDir(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -72,7 +72,7 @@ func TestRestoreWithoutDir(t *testing.T) {
 
 	home := t.TempDir()
 	parent, own := filepath.Join(home, ".state"), filepath.Join(home, ".state", "kith", "alpha")
-	agent = append(agent, "--join", self.ControlEndpoint(), "--no-bootstrap")
+	agent = append(agent, "--join", self.ControlEndpoint(), "--expect", "3")
 	cli(t, "restore", backup, "--dir", parent, "--name", "alpha", "--yes").want(t, exitOK)
 	if p := launch(t, home, agent...); p.wait(t) != exitFailed || !strings.Contains(p.err.String(), own) {
 		t.Fatalf("beside the restore: %s", p.err)

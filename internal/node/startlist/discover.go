@@ -23,6 +23,10 @@ func isEmpty(run locate.Run) bool {
 // the expected nodes, and not from a cluster.
 func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d locate.Decision, self *endpoint.Config) (_ *locate.Joined, discovered bool, _ error) {
 	self.Key = d.Key.Key
+	if i := slices.IndexFunc(d.Restored, cfg.hasOwnPort); i >= 0 {
+		d.Former = d.Restored[i] // the first member of a restored cluster waits for no other node
+	}
+
 	if self.Expect > 0 && !cfg.NoBootstrap && isEmpty(d.Former) {
 		own := &locate.Joined{Name: cmp.Or(self.Name, d.Former.Name, self.Host.Name), Cluster: self.Cluster, Dir: self.Dir}
 		result, err := cfg.discover(ctx, facts, d.Former, own, self)
@@ -34,8 +38,6 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 		if d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS); err != nil {
 			return nil, false, err
 		}
-	} else if i := slices.IndexFunc(d.Restored, cfg.hasOwnPort); i >= 0 {
-		d.Former = d.Restored[i] // the first member of a restored cluster has no member to join
 	}
 
 	// The seeds lead only to their own port. Another node of this machine may have that, even if it is stopped.
