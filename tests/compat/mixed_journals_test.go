@@ -3,7 +3,6 @@ package compat
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,8 +21,8 @@ func testMixedJournals(t *testing.T) {
 	if !previousIncludes(firstWithMachines) {
 		t.Skip("that release has no machines")
 	}
-	buildCounter(t, filepath.Join(binDir, previousProgram+".source"), earlierCounter)
-	buildCounter(t, *source, currentCounter)
+	buildMain(t, "counter", filepath.Join(binDir, previousProgram+".source"), earlierCounter)
+	buildMain(t, "counter", *source, currentCounter)
 
 	t.Run("moves", testJournalMoves)
 	t.Run("checksums", testJournalChecksums)
@@ -125,20 +124,6 @@ func testJournalChecksums(t *testing.T) {
 	turn(currentCounter)
 
 	c.wantNoReport()
-}
-
-// buildCounter builds testdata/counter with the module in dir. The flags are those of buildCommit, so
-// that both share the build cache.
-func buildCounter(t *testing.T, dir, program string) {
-	file, err := filepath.Abs("testdata/counter/main.go")
-	if err == nil {
-		build := exec.Command("go", "-C", dir, "build", "-trimpath", "-o", filepath.Join(binDir, program), file)
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		_, err = process.Try(build)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // counters is a fleet with workers of testdata/counter.

@@ -46,6 +46,7 @@ func TestMixedFleet(t *testing.T) {
 	t.Run("upgrade", testFleetUpgrade)
 	t.Run("workers", testMixedWorkers)
 	t.Run("journals", testMixedJournals)
+	t.Run("forwarding", testMixedForwarding)
 }
 
 // testFleetUpgrade upgrades voters and observers one by one. After each step, functions, shards and

@@ -60,6 +60,20 @@ func buildCommit(commit, program string) error {
 	return err
 }
 
+// buildMain builds testdata/NAME with the module in dir. The flags are those of buildCommit, so
+// that both share the build cache.
+func buildMain(t *testing.T, name, dir, program string) {
+	file, err := filepath.Abs(filepath.Join("testdata", name, "main.go"))
+	if err == nil {
+		build := exec.Command("go", "-C", dir, "build", "-trimpath", "-o", filepath.Join(binDir, program), file)
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		_, err = process.Try(build)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // shell runs the programs in an empty directory, without the user's settings.
 type shell struct {
 	t   *testing.T
