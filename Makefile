@@ -24,7 +24,7 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack compat compat-latest baseline mixed-nodes mixed-fleets \
 	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -142,6 +142,13 @@ test-install: tools ## test go install, the archives and the Debian package
 .PHONY: test-windows
 test-windows: ## test under Wine
 	tests/windows/run
+
+# Compares package forward with a bare server, beside popular routers and libraries. They take long to
+# compile, so this target also lints the module. ARGS='-run TestTable/download/gin' selects rows.
+.PHONY: test-httpstack
+test-httpstack: build-staticcheck ## test forwarding with gin, echo, gorilla, gRPC and others
+	$(RUN) in tests/httpstack ./... -parallel 32 -timeout 30m $(ARGS)
+	cd tests/httpstack && $(GO) mod tidy -diff && $(GO) vet ./... && "$(CURDIR)/bin/staticcheck" ./...
 
 # The tests of the benchmarks, which run each of them briefly.
 .PHONY: test-bench
@@ -318,7 +325,7 @@ soak: tools seeds ## run many seeds, and mixed clusters of all other releases, f
 
 # "make -k lint" continues after a failed part. With RACE=-race, vet and staticcheck reuse the
 # packages that "make test-all" has compiled.
-.PHONY: gofmt vet staticcheck tidy rules
+.PHONY: gofmt vet build-staticcheck staticcheck tidy rules
 lint: gofmt vet staticcheck tidy rules ## run gofmt, vet, staticcheck, go mod tidy and the house rules
 
 # Runs the command $(1) with the packages of each module, also after it has failed for one.
@@ -332,8 +339,10 @@ vet:
 	$(call analyze,$(GO) vet)
 	$(GO) vet ./transport/zmq
 
-staticcheck:
+build-staticcheck:
 	$(GO) -C internal/tools build -o "$(CURDIR)/bin/staticcheck" honnef.co/go/tools/cmd/staticcheck
+
+staticcheck: build-staticcheck
 	$(call analyze,"$(CURDIR)/bin/staticcheck")
 
 # Checks each go.mod, and changes none.
