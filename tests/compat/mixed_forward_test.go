@@ -152,7 +152,8 @@ func (b *browser) checkStreams(leader *replica) {
 	body, w := b.pipe()
 	b.converse(b.open("/duplex", body), w)
 	if b.proto == "HTTP/1.1" {
-		b.converse(b.upgrade())
+		b.converse(b.upgrade("/socket"))
+		b.converse(b.upgrade("/socket?outer=limit"))
 	}
 
 	b.open("/wait?type=text/event-stream", nil).Body.Close()
@@ -162,7 +163,7 @@ func (b *browser) checkStreams(leader *replica) {
 // checkMove stops the leader during an event stream, a download and a WebSocket.
 func (b *browser) checkMove(leader *replica) {
 	events, download := b.open("/wait?type=text/event-stream", nil), b.open("/wait?type=text/csv", nil)
-	socket, _ := b.upgrade()
+	socket, _ := b.upgrade("/socket")
 	if err := leader.Signal(os.Interrupt); err != nil {
 		b.t.Fatal(err)
 	}
@@ -190,9 +191,9 @@ func (b *browser) converse(reply *http.Response, w io.Writer) {
 	b.expect(reply, "^(101|200) $")
 }
 
-func (b *browser) upgrade() (*http.Response, io.Writer) {
+func (b *browser) upgrade(path string) (*http.Response, io.Writer) {
 	b.t.Helper()
-	reply := b.open("/socket", nil, "Connection", "Upgrade", "Upgrade", "websocket")
+	reply := b.open(path, nil, "Connection", "Upgrade", "Upgrade", "websocket")
 	conn, ok := reply.Body.(io.WriteCloser)
 	if !ok {
 		b.t.Fatalf("no upgrade: %s", reply.Status)

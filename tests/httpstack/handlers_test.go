@@ -44,7 +44,7 @@ func slowReply(x *exchange) http.Handler { return x.handle(x.create) }
 
 func workAfterDeadline(x *exchange) http.Handler {
 	return x.handle(func(w http.ResponseWriter, r *http.Request) error {
-		const limit = time.Second
+		const limit = 3 * time.Second
 		if err := http.NewResponseController(w).SetReadDeadline(time.Now().Add(limit)); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func workAfterDeadline(x *exchange) http.Handler {
 			return err
 		}
 
-		time.Sleep(3 * limit)
+		time.Sleep(limit + 2*time.Second)
 		return x.create(w, r)
 	})
 }

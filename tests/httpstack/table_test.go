@@ -79,10 +79,20 @@ var rows = []row{
 // differences lists where kith may differ from a bare server. Each entry replaces the expectation of
 // some observers in the tests whose names match.
 var differences = []struct {
-	why   string
 	tests string
 	want  observations
-}{}
+}{
+	{
+		// Files that outer middleware has parsed are not forwarded. Reading them fails.
+		tests: `/form_with_file/csrf/.*/outside/.*/(completes|moves)`,
+		want:  observations{client: `^400 .*middleware outside of forward.Handler`, middleware: `^400$`},
+	},
+	{
+		// When the context ends during RecvMsg, grpc-go sends its own status instead of the handler's.
+		tests: `/grpc_stream/.*/moves`,
+		want:  observations{client: `^\[one\] .*(Canceled|Unavailable|Internal)`},
+	},
+}
 
 // TestTable runs the subtests ROW/STACK/PROTOCOL/PLACE/ROUTE/ENDING.
 func TestTable(t *testing.T) {
