@@ -131,17 +131,21 @@ func (b *browser) checkForms() {
 		file  = "--b\r\nContent-Disposition: form-data; name=file; filename=a\r\n\r\nnotes\r\n"
 		end   = "--b--\r\n"
 
-		whole = `^200 name=\[ann\]$`
+		whole, refused = `^200 name=\[ann\]$`, "^400 .*middleware"
 	)
 
-	// An entry of 0.9.0 loses a form that its middleware has parsed.
-	for _, form := range []struct{ kind, body, parsed, parsedAt090 string }{
-		{encoded, "name=ann", whole, `^200 name=\[\]$`},
-		{multipart, field + end, whole, "^400"},
-		{multipart, field + file + end, "^400 .*middleware", "^400"},
+	// An entry of 0.9.0 loses a form that its middleware has parsed. A leader of 0.9.0 cannot
+	// receive a parsed multipart form.
+	for _, form := range []struct{ kind, body, parsed, from090, to090 string }{
+		{encoded, "name=ann", whole, `^200 name=\[\]$`, whole},
+		{multipart, field + end, whole, "^400", refused},
+		{multipart, field + file + end, refused, "^400", refused},
 	} {
-		if b.entry.program == earlierSite && isAncestor(*previous, firstWithForward) {
-			form.parsed = form.parsedAt090
+		if isAncestor(*previous, firstWithForward) {
+			form.parsed = form.to090
+			if b.entry.program == earlierSite {
+				form.parsed = form.from090
+			}
 		}
 		b.expect(b.open("/form", strings.NewReader(form.body), "Content-Type", form.kind), whole)
 		b.expect(b.open("/form?outer=parse", strings.NewReader(form.body), "Content-Type", form.kind), form.parsed)
