@@ -7,9 +7,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,12 +40,12 @@ func TestPrograms(t *testing.T) {
 		releases = append(releases, buildSuite(t, commit))
 	}
 
-	tests := strings.Fields(runIn(t, ".", checked.binary, "-test.list=^Test"))
-	accepted := acceptedDifferences(t, tests, releases)
-	for _, test := range tests {
+	accepted := acceptedDifferences(t, checked.tests, releases)
+	for _, test := range checked.tests {
 		t.Run(strings.TrimPrefix(test, "Test"), func(t *testing.T) {
 			t.Parallel()
 
+			releases := slices.DeleteFunc(slices.Clone(releases), func(s suite) bool { return !slices.Contains(s.tests, test) })
 			y := tally{accepted: accepted[test], seen: map[string][]string{}}
 			for y.trials < *programTrials || !y.isClean() && y.trials < decidingTrials {
 				y.add(trial(t, test, checked, releases))
@@ -81,7 +84,10 @@ func trial(t *testing.T, test string, checked suite, releases []suite) map[strin
 }
 
 // suite is the test binary of testdata/programs for one version of kith.
-type suite struct{ version, binary string }
+type suite struct {
+	version, binary string
+	tests           []string
+}
 
 // buildSuite builds the programs with a commit, or with the source if commit is empty. They become a
 // package of that module, so that they share the build cache with its other static builds.
@@ -100,14 +106,35 @@ func buildSuite(t *testing.T, commit string) suite {
 	files := countWrites(t, root)
 	programs, _ := filepath.Glob("testdata/programs/*.go")
 	for _, path := range programs {
-		files[filepath.Join(root, "tests/programs", filepath.Base(path))] = absolute(t, path)
+		if commit == "" || hasImportsOf(t, root, path) {
+			files[filepath.Join(root, "tests/programs", filepath.Base(path))] = absolute(t, path)
+		}
 	}
 	overlay, _ := json.Marshal(map[string]any{"Replace": files})
 	writeFile(t, s.binary+".json", string(overlay))
 
 	runIn(t, root, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", "-vet=off",
 		"-overlay", s.binary+".json", "-o", s.binary, "./tests/programs")
+	s.tests = strings.Fields(runIn(t, ".", s.binary, "-test.list=^Test"))
 	return s
+}
+
+// hasImportsOf reports whether the version in root has all packages of kith that a file imports.
+func hasImportsOf(t *testing.T, root, path string) bool {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, spec := range file.Imports {
+		if dir, ok := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "github.com/kith-go/kith/"); ok {
+			if _, err := os.Stat(filepath.Join(root, dir)); err != nil {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // countWrites returns the files of an overlay that adds the counter Written to package memdisk.

@@ -1,5 +1,6 @@
-// Package programs has ordinary programs that use only the public API of release 0.6.0. They compare
-// nothing: each writes what it has seen to report.json, for TestPrograms.
+// Package programs has ordinary programs that use only the public API of release 0.6.0, and later
+// packages as they were first released. They compare nothing: each writes what it has seen to
+// report.json, for TestPrograms.
 //
 // Only TestPrograms can build them, because it adds the counter memdisk.Written.
 package programs
