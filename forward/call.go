@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/mutation"
 )
@@ -85,13 +84,6 @@ func (c *call) run(w http.ResponseWriter, fields *http.Request) duty.Outcome {
 		return c.fail(w, fields, http.StatusGatewayTimeout, duty.Unknown, cmp.Or(context.Cause(s.calls), ErrMoved))
 	}
 	return duty.Answered
-}
-
-// isAbandoned reports whether a move or a loss has ended the call. A member's own Leave does not count:
-// that may be what the request has asked for.
-func (c *call) isAbandoned() bool {
-	s := c.server
-	return (s.calls.Err() != nil || c.interrupted.Load() != nil) && context.Cause(s.ctx) != group.ErrLeft
 }
 
 // seemsEndless notes that the reply is a hijacked connection or an event stream.

@@ -103,21 +103,22 @@ func (c client) breakConnection() bool {
 	return true
 }
 
-func (c client) canHijack() bool {
-	for w := c.w; w != nil; w = unwrap(w) {
-		if _, ok := w.(http.Hijacker); ok {
-			return true
-		}
-	}
-	return false
-}
-
 func (c client) innermostWriter() http.ResponseWriter {
 	w := c.w
 	for unwrap(w) != nil {
 		w = unwrap(w)
 	}
 	return w
+}
+
+// reaches reports whether an http.ResponseController finds the methods of T in w.
+func reaches[T any](w http.ResponseWriter) bool {
+	for ; w != nil; w = unwrap(w) {
+		if _, ok := w.(T); ok {
+			return true
+		}
+	}
+	return false
 }
 
 // unwrap returns the writer inside that of a middleware, or nil.

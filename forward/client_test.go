@@ -234,3 +234,38 @@ func TestCutReplyToClientThatDoesNotRead(t *testing.T) {
 		}
 	})
 }
+
+// countingWriter sees what a cache would store.
+type countingWriter struct {
+	loggedWriter
+	size int
+}
+
+func (w *countingWriter) Write(p []byte) (int, error) {
+	w.size += len(p)
+	return w.ResponseWriter.Write(p)
+}
+
+func TestMiddlewareSeesWritesAfterHangUp(t *testing.T) {
+	forBothProtocols(t, func(t *testing.T, s *site) {
+		seen := make(chan string, 2)
+		s.outer = func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				cache := new(countingWriter)
+				cache.ResponseWriter = w
+				defer func() { seen <- fmt.Sprint(cache.size, recover()) }()
+				next.ServeHTTP(cache, r)
+			})
+		}
+		s.serveAllWays(func(w http.ResponseWriter, r *http.Request) {
+			unfinished(w, r)
+			_, err := w.Write(make([]byte, 1e6))
+			seen <- fmt.Sprintln("write fails:", err != nil)
+		})
+
+		s.compare("write fails: true\n1000004 <nil>", func(node string) string {
+			describe(s.open(sim.WithTimeout(t, time.Second), node, "/download"))
+			return <-seen + <-seen
+		})
+	})
+}

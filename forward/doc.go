@@ -33,7 +33,7 @@
 // it runs directly. So routing and authentication belong inside. The context has the values of the one
 // that was passed to [Handler.Serve]. It ends when the client hangs up or the duty is lost.
 //
-// If outer middleware has parsed a form, the handler gets its values. It does not get the files of a
+// If outer middleware has read a form from the body, the handler gets its values. It does not get the files of a
 // multipart form, or one with more than 4 MiB of values: then a read of the body fails, and says why.
 //
 // # Design

@@ -31,13 +31,16 @@ func decodeOpening(h transport.Header) (id duty.ID, long bool, err error) {
 }
 
 // admission is the payload of a frameAdmitted. Release 0.9.0 sends none.
-type admission struct{ takesForms bool }
+type admission struct {
+	takesForms   bool // in a frameRequest
+	takesHangUps bool // as the end of the entry's direction, unless the connection is hijacked
+}
 
-func (e *encoder) admission(a admission) { e.flags(a.takesForms) }
+func (e *encoder) admission(a admission) { e.flags(a.takesForms, a.takesHangUps) }
 
 func (d *decoder) admission() (a admission) {
 	if d.rest != "" {
-		d.flags(&a.takesForms)
+		d.flags(&a.takesForms, &a.takesHangUps)
 	}
 	return a
 }
@@ -47,10 +50,11 @@ type requestHead struct {
 	request     *http.Request // without a body
 	replyHeader http.Header   // as outer middleware has set it
 
-	hasBody    bool
-	bodyWaits  bool // for a frameContinue
-	bodyPaced  bool // each frameData waits for one
-	hijackable bool
+	hasBody        bool
+	bodyWaits      bool // for a frameContinue
+	bodyPaced      bool // each frameData waits for one
+	hijackable     bool
+	hidesDeadlines bool // outer middleware does
 }
 
 // encoder builds frames. Numbers are varints, and texts and lists begin with their lengths.
@@ -122,7 +126,7 @@ func (e *encoder) request(h requestHead) {
 	r, u := h.request, h.request.URL
 	password, hasPassword := u.User.Password()
 
-	e.flags(h.hasBody, h.bodyWaits, h.hijackable, r.Close, u.ForceQuery, u.OmitHost, u.User != nil, hasPassword, h.bodyPaced)
+	e.flags(h.hasBody, h.bodyWaits, h.hijackable, r.Close, u.ForceQuery, u.OmitHost, u.User != nil, hasPassword, h.bodyPaced, h.hidesDeadlines)
 	e.texts(r.Method, r.Proto, r.Host, r.RemoteAddr, r.RequestURI)
 	e.texts(u.Scheme, u.Opaque, u.User.Username(), password, u.Host, u.Path, u.RawPath, u.RawQuery)
 	e.number(int64(r.ProtoMajor))
@@ -208,7 +212,7 @@ func (d *decoder) request() requestHead {
 	var user, password string
 	var hasUser, hasPassword bool
 
-	d.flags(&h.hasBody, &h.bodyWaits, &h.hijackable, &r.Close, &u.ForceQuery, &u.OmitHost, &hasUser, &hasPassword, &h.bodyPaced)
+	d.flags(&h.hasBody, &h.bodyWaits, &h.hijackable, &r.Close, &u.ForceQuery, &u.OmitHost, &hasUser, &hasPassword, &h.bodyPaced, &h.hidesDeadlines)
 	d.texts(&r.Method, &r.Proto, &r.Host, &r.RemoteAddr, &r.RequestURI)
 	d.texts(&u.Scheme, &u.Opaque, &user, &password, &u.Host, &u.Path, &u.RawPath, &u.RawQuery)
 	r.ProtoMajor, r.ProtoMinor, r.ContentLength = int(d.number()), int(d.number()), d.number()

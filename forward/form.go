@@ -5,10 +5,12 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"maps"
 	"mime"
 	"mime/multipart"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -28,35 +30,57 @@ func withCarriedForm(r *http.Request) *http.Request {
 	}
 	r = new(*r)
 
-	switch form, boundary := r.MultipartForm, boundaryOf(r); {
-	case boundary == "":
-		r.MultipartForm = nil
-	case form == nil, len(form.Value)+len(form.File) == 0, bytes.Contains(peek(r), []byte(boundary)):
-		r.Form, r.PostForm, r.MultipartForm = nil, nil, nil // the body has the form, still or again
+	switch form := r.MultipartForm; {
+	case !isSpent(r):
+		r.Form, r.PostForm, r.MultipartForm = nil, nil, nil // the handler parses it again
 		return r
-	case len(form.File) > 0:
+	case form != nil && len(form.File) > 0:
 		r.MultipartForm, r.Body = nil, lostBody{}
 	default:
 		r.Body = http.NoBody
 	}
 
-	if _, query, _ := strings.Cut(r.RequestURI, "?"); query != r.URL.RawQuery && r.PostForm != nil {
-		r.Form = nil // middleware may have passed something in the URL since
-		_ = r.ParseForm()
-	}
-	if sizeOf(r.Form) > maxFormSize {
+	if r.Form = withCurrentQuery(r); sizeOf(r.Form) > maxFormSize {
 		return withFormInBody(r)
 	}
 	return r
 }
 
-// withFormInBody returns r without a parsed form, for a frameRequest that cannot carry it.
+// isSpent reports whether the parsed form has content that the body no longer has.
+func isSpent(r *http.Request) bool {
+	if form := r.MultipartForm; form != nil { // its reader may have left the last bytes
+		return len(form.Value)+len(form.File) > 0 && !bytes.Contains(peek(r), []byte("--"+boundaryOf(r)))
+	}
+	return len(r.PostForm) > 0 && len(peek(r)) == 0
+}
+
+// withCurrentQuery returns r.Form with the parameters that middleware has set in the URL, or removed
+// from it. Those take precedence over the client's, since they may carry an identity.
+func withCurrentQuery(r *http.Request) url.Values {
+	_, text, _ := strings.Cut(r.RequestURI, "?")
+	sent, _ := url.ParseQuery(text)
+	form, query := make(url.Values), r.URL.Query()
+	maps.Copy(form, r.Form)
+
+	for name := range sent {
+		if !query.Has(name) {
+			delete(form, name)
+		}
+	}
+	for name, values := range query {
+		if !slices.Equal(values, sent[name]) {
+			form[name] = values
+		}
+	}
+	return form
+}
+
+// withFormInBody undoes withCarriedForm, for a frameRequest that cannot carry the form.
 func withFormInBody(r *http.Request) *http.Request {
 	r = new(*r)
-	switch {
-	case r.MultipartForm != nil:
+	if r.MultipartForm != nil {
 		r.Body = lostBody{}
-	case len(r.PostForm) > 0 && boundaryOf(r) == "" && len(peek(r)) == 0:
+	} else if r.Body == http.NoBody {
 		text := r.PostForm.Encode()
 		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
 	}
@@ -74,19 +98,15 @@ func sizeOf(form url.Values) (size int) {
 	return size
 }
 
-// boundaryOf returns "" unless the body of r is multipart.
 func boundaryOf(r *http.Request) string {
-	kind, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	if !strings.HasPrefix(kind, "multipart/") {
-		return ""
-	}
+	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	return parameters["boundary"]
 }
 
 // peek returns the beginning of a body that middleware has parsed and then restored. It replaces
 // r.Body by one that still has those bytes.
 func peek(r *http.Request) []byte {
-	if r.Body == nil || isServersOwn(r.Body) {
+	if r.Body == nil {
 		return nil
 	}
 

@@ -25,7 +25,7 @@ func TestFormParsedOutside(t *testing.T) {
 	parseQuery := func(r *http.Request) { r.ParseForm() }
 	spend := func(r *http.Request) { io.ReadAll(r.Body) }
 	clean := func(r *http.Request) { parse(r); r.Form.Set("name", "clean") }
-	redirect := func(r *http.Request) { parse(r); r.URL.RawQuery = "q=2" }
+	redirect := func(r *http.Request) { parse(r); r.URL.RawQuery = "name=checked" }
 	restore := func(r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -65,7 +65,8 @@ func TestFormParsedOutside(t *testing.T) {
 			{parseQuery, "/value", parts, field + end, "ann"},
 			{spend, "/body", plain, "name=ann", `"" <nil>`},
 			{clean, "/value", plain, "name=ann", "clean"},
-			{redirect, "/fields", plain, "name=ann", "map[name:[ann] q:[2]]"},
+			{redirect, "/fields", plain, "name=ann", "map[name:[checked]] map[name:[ann]]"},
+			{restore, "/value", plain, "name=ann", "ann"},
 			{restore, "/body", plain, "name=ann", `"name=ann" <nil>`},
 			{restore, "/file", parts, field + file + end, "[ann] <nil>"},
 		} {

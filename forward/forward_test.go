@@ -115,8 +115,6 @@ func TestInterruptedRequests(t *testing.T) {
 					case "/download":
 						io.WriteString(w, "half")
 						w.(http.Flusher).Flush()
-					case "/framework":
-						defer w.WriteHeader(http.StatusOK) // as gin does
 					case "/socket":
 						io.Copy(io.Discard, upgrade(w, r))
 					}
@@ -135,7 +133,6 @@ func TestInterruptedRequests(t *testing.T) {
 				defer wg.Wait()
 				for _, name := range entries {
 					wg.Go(func() { s.expect(name, "/silent", "504 unknown") })
-					wg.Go(func() { s.expect(name, "/framework", "504 unknown") })
 					wg.Go(func() { s.expect(name, "/download", "200 half broken") })
 					wg.Go(func() { s.expect(name, "/socket", "101") })
 				}
@@ -404,23 +401,6 @@ func TestRequestsEndWithMember(t *testing.T) {
 
 		s.listen("charlie")
 		s.expect("charlie", "/", "200 context canceled")
-	})
-}
-
-func TestRequestToStepDownSucceeds(t *testing.T) {
-	withSite(t, false, func(t *testing.T, s *site) {
-		node := s.Node("alpha")
-		s.wg.Go(func() {
-			node.Group("site").Lead(s.ctx, 1, func(ctx context.Context) error {
-				return s.front(node).Serve(ctx, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-					group.MemberOf(ctx).Leave(s.ctx)
-					w.WriteHeader(http.StatusOK)
-				}))
-			})
-		})
-
-		s.listen("charlie")
-		s.expect("charlie", "/", "200")
 	})
 }
 

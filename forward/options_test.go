@@ -31,6 +31,9 @@ func streams(w http.ResponseWriter, r *http.Request) {
 	case "/poll":
 		<-ctx.Done()
 		fmt.Fprint(w, context.Cause(ctx))
+	case "/framework":
+		<-ctx.Done()
+		w.WriteHeader(http.StatusOK) // as gin does
 	default:
 		unfinished(w, r)
 	}
@@ -49,6 +52,7 @@ func TestEndless(t *testing.T) {
 			wg.Go(func() { s.expect(name, "/socket", "101 finished <nil>") })
 			wg.Go(func() { s.expect(name, "/poll?endless", "200 "+forward.ErrMoved.Error()) })
 			wg.Go(func() { s.expect(name, "/silent?endless", "504 unknown", "is changing") })
+			wg.Go(func() { s.expect(name, "/framework?endless", "504 unknown") })
 			wg.Go(func() { s.expect(name, "/download?endless", "200 half") })
 		}
 		time.Sleep(100 * time.Millisecond)

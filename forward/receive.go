@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith/internal/api/duty"
+	"github.com/kith-go/kith/internal/net/httpstream"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -48,11 +49,13 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 		return transport.Coded(codeFull, fmt.Errorf("too many requests (forward.MaxForwarded is %d)", front.maxForwarded))
 	}
 
-	w := &streamWriter{stream: stream, buffers: &n.buffers}
-	if err := w.accept(&c.ctx); err != nil {
+	w := &streamWriter{stream: stream, buffers: &n.buffers, ended: httpstream.Ended(ctx), ctx: &c.ctx}
+	if err := w.accept(); err != nil {
 		return err
 	}
+	forget := context.AfterFunc(w.ended, func() { _ = w.checkHangUp() })
 	result := c.run(w, w.head.request)
+	forget()
 	release() // the rest does not need the duty
 
 	conn := c.conn.Load()
@@ -66,14 +69,14 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	return conn.Close()
 }
 
-// accept reports the admission, and reads the request, which will have the context ctx.
-func (w *streamWriter) accept(ctx *callContext) error {
-	w.frame(frameAdmitted).admission(admission{takesForms: true})
+// accept reports the admission, and reads the request.
+func (w *streamWriter) accept() error {
+	w.frame(frameAdmitted).admission(admission{takesForms: true, takesHangUps: true})
 	if err := w.send(); err != nil {
 		return err
 	}
 
-	body := &streamBody{stream: w.stream, frames: frameReader{r: w.stream}, ctx: ctx}
+	body := &streamBody{stream: w.stream, frames: frameReader{r: w.stream}, ctx: w.ctx}
 	if kind, err := body.frames.next(); err != nil || kind != frameRequest {
 		return cmp.Or(err, errMalformed)
 	}
@@ -82,6 +85,7 @@ func (w *streamWriter) accept(ctx *callContext) error {
 
 	r := w.head.request
 	body.trailer, body.http1 = r.Trailer, r.ProtoMajor == 1
+	body.expires = body.http1 && !w.head.hidesDeadlines
 	body.waits, body.paced = w.head.bodyWaits, w.head.bodyPaced
 	if r.Body = body; !w.head.hasBody {
 		r.Body, body.err = http.NoBody, io.EOF

@@ -3,19 +3,15 @@ package forward
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/transport"
 )
-
-var errHungUp = errors.New("the client has hung up")
 
 // relay is the entry's side of a stream. It repeats the handler's calls on the client's writer.
 type relay struct {
@@ -23,16 +19,16 @@ type relay struct {
 	stream   *transport.Stream
 	frames   frameReader
 	ended    context.Context // see httpstream.WithEnd
-	keepOpen func() bool     // detaches the stream from the request's context
-	upload   *upload         // nil without a body
+	admitted admission
+	keepOpen func() bool // detaches the stream from the request's context
+	upload   *upload     // nil without a body
 
-	begun    bool // the reply
-	refused  bool // the client's writer has failed
-	complete bool // the handler has returned
+	begun    atomic.Bool // the reply
+	hungUp   atomic.Bool // see hangUp
+	refused  bool        // the client's writer has failed
+	lifted   bool        // the server's read deadline
+	complete bool        // the handler has returned
 }
-
-// reset ends the stream, and with it the handler's context.
-func (x *relay) reset() { _ = x.stream.CloseWithError(errHungUp) }
 
 func (x *relay) close() {
 	if x.complete {
@@ -47,8 +43,8 @@ func (x *relay) close() {
 }
 
 // run sends an admitted request and replies to it. It returns an error only if the request is untouched.
-func (x *relay) run(admitted admission) error {
-	if x.r.Form != nil && !admitted.takesForms {
+func (x *relay) run() error {
+	if x.r.Form != nil && !x.admitted.takesForms {
 		x.r = withFormInBody(x.r)
 	}
 	head := x.requestHead()
@@ -56,13 +52,7 @@ func (x *relay) run(admitted admission) error {
 		x.upload = newUpload(x, head.bodyPaced)
 	}
 
-	upload := x.upload
-	x.keepOpen = context.AfterFunc(x.r.Context(), func() {
-		if upload != nil {
-			wakeup.Sleep(x.ended, upload.answerTime())
-		}
-		x.reset()
-	})
+	x.keepOpen = x.hangUpWithContext()
 	defer x.keepOpen()
 
 	e := x.node.buffers.get()
@@ -80,9 +70,11 @@ func (x *relay) run(admitted admission) error {
 
 	x.outcome = duty.Answered
 	switch err := x.copyReply(); {
+	case err == nil && (x.hungUp.Load() || x.refused):
+		x.outcome = x.endAfterHangUp()
 	case err == nil:
-	case x.begun || err == http.ErrAbortHandler:
-		x.outcome = x.endPartialReply()
+	case x.begun.Load() || err == http.ErrAbortHandler:
+		x.outcome = duty.Cut
 	case mutation.Bug(mutation.ForwardRepeated):
 		return err
 	case mutation.Bug(mutation.ForwardDeniesRun):
@@ -96,44 +88,17 @@ func (x *relay) run(admitted admission) error {
 func (x *relay) requestHead() requestHead {
 	r := x.r
 	head := requestHead{
-		request:     r,
-		replyHeader: x.w.Header(),
-		hasBody:     r.Body != nil && r.Body != http.NoBody,
-		bodyWaits:   len(r.Header["Expect"]) > 0, // the first read sends status 100
-		hijackable:  x.canHijack(),
+		request:        r,
+		replyHeader:    x.w.Header(),
+		hasBody:        r.Body != nil && r.Body != http.NoBody,
+		bodyWaits:      len(r.Header["Expect"]) > 0, // the first read sends status 100
+		hijackable:     reaches[http.Hijacker](x.w),
+		hidesDeadlines: !reaches[deadlines](x.w),
 	}
 	if head.hasBody && !isServersOwn(r.Body) {
 		head.bodyWaits, head.bodyPaced = true, true
 	}
-
 	return head
-}
-
-// endPartialReply returns HungUp if the reply needs no abort, because no client can take it for whole.
-func (x *relay) endPartialReply() duty.Outcome {
-	if !x.refused && !x.hasLeft() {
-		return duty.Cut
-	}
-	subscribes := x.endless && x.r.Method == http.MethodGet // any end makes the client connect again
-	if x.breakOff() || x.refused || subscribes {
-		return duty.HungUp
-	}
-	return duty.Cut // the connection is hidden, so hasLeft may be wrong
-}
-
-// replaceReply answers for a handler whose reply has not arrived.
-func (x *relay) replaceReply(cause error) duty.Outcome {
-	cause = cmp.Or(context.Cause(x.r.Context()), bareCause(cause))
-	timedOut := x.upload != nil && x.upload.timedOut.Load() && x.r.ProtoMajor == 1 // looks like a hang-up
-	left := !timedOut && x.hasLeft()
-	x.abandonRead()
-	x.beginReply(http.StatusGatewayTimeout)
-
-	if left {
-		fail(x.w, statusHungUp, duty.Unknown, x.id, errHungUp)
-		return duty.HungUp
-	}
-	return fail(x.w, http.StatusGatewayTimeout, duty.Unknown, x.id, fmt.Errorf("%s has not replied: %w", x.stream.Peer(), cause))
 }
 
 // seemsEndless notes that the reply is a hijacked connection or an event stream.
@@ -147,7 +112,7 @@ func (x *relay) seemsEndless() {
 func (x *relay) copyReply() error {
 	control := http.NewResponseController(x.w)
 	for limited := false; ; {
-		if !limited && x.begun && context.Cause(x.ended) != io.EOF {
+		if !limited && x.begun.Load() && context.Cause(x.ended) != io.EOF {
 			limited = true
 			defer x.limitWritesAfterFailure()()
 		}
@@ -163,10 +128,7 @@ func (x *relay) copyReply() error {
 		case frameData:
 			err = x.copyData()
 		case frameFlush:
-			if err = control.Flush(); errors.Is(err, http.ErrNotSupported) {
-				err = nil
-			}
-			x.refused = err != nil
+			x.noteWrite(control.Flush())
 		case frameContinue:
 			if x.upload != nil {
 				x.upload.start()
@@ -174,9 +136,8 @@ func (x *relay) copyReply() error {
 		case frameAbandon:
 			x.abandonRead()
 		case frameReadDeadline:
-			if x.upload != nil {
-				x.upload.liftDeadline()
-			}
+			x.lifted = true // the stream has the handler's deadline, which replaces the server's
+			_ = control.SetReadDeadline(time.Time{})
 		case frameWriteDeadline:
 			err = x.copyWriteDeadline()
 		case frameHijack:
@@ -193,22 +154,6 @@ func (x *relay) copyReply() error {
 		}
 		if err != nil {
 			return err
-		}
-	}
-}
-
-// limitWritesAfterFailure gives up on a client that does not read, once the rest of its reply is lost.
-func (x *relay) limitWritesAfterFailure() (stop func()) {
-	done := make(chan struct{})
-	forget := context.AfterFunc(x.ended, func() {
-		defer close(done)
-		if context.Cause(x.ended) != io.EOF && x.r.Context().Err() == nil {
-			x.ifUnfinished(func() { _ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(droppedLinger)) })
-		}
-	})
-	return func() {
-		if !forget() {
-			<-done
 		}
 	}
 }
@@ -248,7 +193,7 @@ func (x *relay) copyStatus() error {
 }
 
 func (x *relay) beginReply(status int) {
-	if x.begun = true; x.upload != nil && status != http.StatusSwitchingProtocols {
+	if x.begun.Store(true); x.upload != nil && status != http.StatusSwitchingProtocols {
 		x.upload.beginReply()
 	}
 }
@@ -264,10 +209,7 @@ func (x *relay) copyData() error {
 		}
 
 		_, err = x.w.Write(buffer[:n])
-		if err != nil && !errors.Is(err, http.ErrBodyNotAllowed) && !errors.Is(err, http.ErrContentLength) {
-			x.refused = true
-			return err
-		}
+		x.noteWrite(err)
 	}
 	return nil
 }

@@ -150,49 +150,49 @@ func bareCause(err error) error {
 // hop asks another node to admit the request, and then relays it.
 func (a *attempts) hop(holder string) error {
 	x := &relay{attempts: a}
-	admitted, err := x.open(holder)
+	err := x.open(holder)
 	a.node.host.Misses.Record(duty.Attempt{ID: a.id, Holder: holder}, err)
 	if err != nil {
 		return err
 	}
 
 	defer x.close()
-	return x.run(admitted)
+	return x.run()
 }
 
 // open opens the stream, and waits for the admission.
-func (x *relay) open(holder string) (admission, error) {
+func (x *relay) open(holder string) error {
 	ctx, cancel := context.WithCancelCause(x.r.Context())
 	defer cancel(nil)
 	defer x.watchSilence(ctx, cancel, holder, x.wait.deadline).Stop()
 
-	opening, ended := httpstream.WithEnd(ctx)
+	opening := httpstream.WithEnd(ctx)
 	header := transport.WithHeader(encodeOpening(x.id, x.r, x.endless))
 	stream, err := x.node.OpenStream(opening, holder, httpstream.Subject, transport.FailFast(), header)
 	if err != nil {
-		return admission{}, err
+		return err
 	}
-	x.stream, x.frames.r, x.ended = stream, stream, ended
+	x.stream, x.frames.r, x.ended = stream, stream, httpstream.Ended(opening)
 
 	keepOpen := context.AfterFunc(ctx, x.reset)
-	admitted, err := x.readAdmission()
+	err = x.readAdmission()
 	if !keepOpen() {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
 		x.reset()
 	}
-	return admitted, err
+	return err
 }
 
-func (x *relay) readAdmission() (admission, error) {
+func (x *relay) readAdmission() error {
 	if kind, err := x.frames.next(); err != nil || kind != frameAdmitted {
-		return admission{}, cmp.Or(err, errMalformed)
+		return cmp.Or(err, errMalformed)
 	}
 
 	d := x.frames.fields()
-	admitted := d.admission()
-	return admitted, d.err
+	x.admitted = d.admission()
+	return d.err
 }
 
 // watchSilence cancels the wait for an admission when the time is up or the duty has moved.

@@ -22,6 +22,7 @@ type streamBody struct {
 	ctx     *callContext
 	trailer http.Header
 	http1   bool // a read that fails ends ctx, and Close does not end a read
+	expires bool // see setDeadline
 
 	waits bool // for a frameContinue
 	paced bool // before each frame
@@ -77,7 +78,7 @@ func (b *streamBody) setDeadline(t time.Time) {
 	}
 
 	b.stopExpiry()
-	if b.http1 && b.spent.Load() && !t.IsZero() {
+	if b.expires && b.spent.Load() && !t.IsZero() {
 		b.expiry.Store(time.AfterFunc(time.Until(t), func() { b.ctx.cancel(nil) }))
 	}
 }

@@ -2,6 +2,8 @@ package forward
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"net"
 	"net/http"
 	"strings"
@@ -25,6 +27,8 @@ type streamWriter struct {
 	buffers *bufferPool
 	head    requestHead
 	body    *streamBody
+	ctx     *callContext
+	ended   context.Context // see httpstream.WithEnd
 
 	pending *encoder // nil if all is sent
 	begun   bool
@@ -78,7 +82,7 @@ func (w *streamWriter) Write(p []byte) (written int, _ error) {
 			written += len(part)
 		}
 	}
-	return written, w.err
+	return written, cmp.Or(w.err, w.checkHangUp())
 }
 
 func (w *streamWriter) FlushError() error {
@@ -88,7 +92,17 @@ func (w *streamWriter) FlushError() error {
 
 	w.WriteHeader(0)
 	w.frame(frameFlush)
-	return w.send()
+	return cmp.Or(w.send(), w.checkHangUp())
+}
+
+// checkHangUp ends the request's context and returns an error if the entry has called hangUp.
+func (w *streamWriter) checkHangUp() error {
+	if w.ended.Err() == nil || w.hijacked.Load() {
+		return nil
+	}
+
+	w.ctx.cancel(nil)
+	return errHungUp
 }
 
 // EnableFullDuplex has nothing to do: the entry always allows that.

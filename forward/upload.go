@@ -33,7 +33,6 @@ type upload struct {
 	relay   *relay
 	request *http.Request
 	paced   bool
-	lifted  bool // the server's read deadline
 
 	// These belong to the latest copy, and are nil before start.
 	read chan struct{} // closed when its last read has returned
@@ -70,12 +69,6 @@ func (u *upload) answerTime() time.Duration {
 		return failureAnswerTime
 	}
 	return 0
-}
-
-// liftDeadline removes the server's read deadline, because the handler has set its own on the stream.
-func (u *upload) liftDeadline() {
-	u.lifted = true
-	_ = http.NewResponseController(u.relay.w).SetReadDeadline(time.Time{})
 }
 
 // isServersOwn reports whether a body is known to be safe to read beside the reply.
@@ -163,7 +156,7 @@ func (u *upload) abandon() {
 	}
 
 	u.timedOut.Store(true)
-	if u.interrupt() || u.relay.begun {
+	if u.interrupt() || u.relay.begun.Load() {
 		return
 	}
 
@@ -179,7 +172,7 @@ func (u *upload) stop() {
 	if u.done != nil && u.interrupt() {
 		<-u.done
 	}
-	if u.lifted {
+	if u.relay.lifted {
 		_ = http.NewResponseController(u.relay.w).SetReadDeadline(time.Now().Add(discardTimeout))
 	}
 }

@@ -43,7 +43,7 @@ func (w *writer) WriteHeader(status int) {
 	if !isValidStatus(status) {
 		panic(fmt.Sprint("invalid WriteHeader code ", status)) // as package http does
 	}
-	if status == http.StatusOK && !w.call.begun.Load() && w.call.isAbandoned() {
+	if c := w.call; status == http.StatusOK && !c.begun.Load() && c.endless.Load() && c.interrupted.Load() != nil {
 		return // gin writes it for a handler that has given up in silence; any other write implies it
 	}
 	if isInformational(status) || w.begin() == nil {

@@ -54,7 +54,7 @@ func (c *peerConn) openStream(ctx context.Context, request Message) (_ *Stream, 
 		return nil, false, canceled(ctx, outcome.NotDone)
 	}
 	s := newStream(c, c.m.lastID.Add(1), request)
-	s.onEnd = httpstream.EndOf(ctx)
+	s.onEnd = httpstream.Reporter(ctx)
 	if err := s.register(); err != nil {
 		return nil, false, notSent(err)
 	}
@@ -95,6 +95,10 @@ func (c *peerConn) serveStream(h head) error {
 	s.credit = int64(h.value)
 	r := &call{conn: c, service: service, request: s.request, stream: s}
 	r.parent = c.m.handlers
+	if s.carriesHTTP() {
+		r.parent = httpstream.WithEnd(r.parent)
+		s.onEnd = httpstream.Reporter(r.parent)
+	}
 	s.cancel = r.end
 	switch err := s.register(); {
 	case errors.Is(err, ErrOverloaded):

@@ -88,9 +88,9 @@ var differences = []struct {
 		want:  observations{client: `^400 .*middleware outside of forward.Handler`, middleware: `^400$`},
 	},
 	{
-		// A compressor inside completes an empty reply for a handler that gives up silently. kith cannot
+		// gin or a compressor inside completes an empty reply for a handler that gives up silently. kith cannot
 		// tell that from an answer.
-		tests: `/(slow_reply|work_after_read_deadline|form|multipart_form|form_with_file)/gzip/.*/inside/.*/drain_ends` +
+		tests: `/(slow_reply|work_after_read_deadline|form|multipart_form|form_with_file)/(gin|gzip)/.*/inside/.*/drain_ends` +
 			`|/long_poll/gzip/.*/inside/.*/moves`,
 		want: observations{client: `^200 .* "" .*whole|` + unknown},
 	},

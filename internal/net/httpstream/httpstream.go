@@ -17,15 +17,24 @@ var ErrStopping = errors.New("it is stopping")
 
 type endKey struct{}
 
-// WithEnd returns a context for OpenStream, and another that ends as soon as that stream gets no more
-// data, even if some is unread. Its cause is io.EOF, or the error of the stream.
-func WithEnd(ctx context.Context) (opening, ended context.Context) {
-	ended, end := context.WithCancelCause(context.Background())
-	return context.WithValue(ctx, endKey{}, end), ended
+type end struct {
+	ended  context.Context
+	report context.CancelCauseFunc
 }
 
-// EndOf returns the function with which a stream reports its end, or nil if ctx is not from WithEnd.
-func EndOf(ctx context.Context) context.CancelCauseFunc {
-	end, _ := ctx.Value(endKey{}).(context.CancelCauseFunc)
-	return end
+// WithEnd returns a context through which a stream reports that it gets no more data, even if some is
+// unread. Pass it to OpenStream. The handlers of Subject get such a context.
+func WithEnd(ctx context.Context) context.Context {
+	ended, report := context.WithCancelCause(context.Background())
+	return context.WithValue(ctx, endKey{}, end{ended, report})
+}
+
+// Ended returns a context that ends with that report. Its cause is io.EOF, or the error of the stream.
+// ctx must be from WithEnd.
+func Ended(ctx context.Context) context.Context { return ctx.Value(endKey{}).(end).ended }
+
+// Reporter returns the function that makes the report, or nil if ctx is not from WithEnd.
+func Reporter(ctx context.Context) context.CancelCauseFunc {
+	e, _ := ctx.Value(endKey{}).(end)
+	return e.report
 }
