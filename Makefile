@@ -24,7 +24,7 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-power compat compat-latest baseline mixed-nodes mixed-fleets \
 	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -137,6 +137,15 @@ test-demo: ## test the demo
 .PHONY: test-install
 test-install: tools ## test go install, the archives and the Debian package
 	$(RUN) in . ./tests/install -timeout 60m
+
+# Cuts the power of agents on images with ext4 and xfs; see tests/power. Needs root.
+# ARGS='-run TestCuts/xfs/restore' selects phases.
+.PHONY: test-power
+test-power: ## cut the power on real file systems
+	@[ "$$(id -u)" != 0 ] || { command -v ip && command -v mkfs.ext4 && command -v mkfs.xfs; } >/dev/null 2>&1 || \
+		./.ci/install iproute2 e2fsprogs xfsprogs || echo "iproute2, e2fsprogs or xfsprogs could not be installed"
+	$(GO) build -o bin/power/kith ./cmd/kith
+	$(GO) test -v -count=1 -vet=off -parallel 4 -timeout 90m ./tests/power -kith "$(CURDIR)/bin/power/kith" $(ARGS)
 
 # Replicas, the command, and the short tests of storage, files and kithtest, under Wine.
 .PHONY: test-windows
