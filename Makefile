@@ -145,7 +145,7 @@ test-power: ## cut the power on real file systems
 	@[ "$$(id -u)" != 0 ] || { command -v ip && command -v mkfs.ext4 && command -v mkfs.xfs; } >/dev/null 2>&1 || \
 		./.ci/install iproute2 e2fsprogs xfsprogs || echo "iproute2, e2fsprogs or xfsprogs could not be installed"
 	$(GO) build -o bin/power/kith ./cmd/kith
-	$(GO) test -v -count=1 -vet=off -parallel 4 -timeout 90m ./tests/power -kith "$(CURDIR)/bin/power/kith" $(ARGS)
+	$(GO) test -v -count=1 -vet=off -parallel 2 -timeout 90m ./tests/power -kith "$(CURDIR)/bin/power/kith" $(ARGS)
 
 # Replicas, the command, and the short tests of storage, files and kithtest, under Wine.
 .PHONY: test-windows

@@ -81,15 +81,15 @@ func isolate(t *testing.T, body func(work string)) {
 	work, err = filepath.EvalSymlinks(work)
 	must(t, err)
 
-	cmd := inNamespaces(process.Self("-kith="+*kithFlag, fmt.Sprint("-test.v=", testing.Verbose()),
+	cmd := inNamespaces(process.Self("-kith="+*kithFlag, "-test.v",
 		"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$"))
 	if deadline, ok := t.Deadline(); ok { // it ends first, so that its output is shown
 		cmd.Args = append(cmd.Args, fmt.Sprint("-test.timeout=", time.Until(deadline)*9/10))
 	}
 	cmd.Env = append(os.Environ(), workVariable+"="+work)
 	p := process.Start(t, cmd)
-	if err := p.Wait(); err != nil {
-		t.Errorf("inside the namespaces: %v", err)
+	if err := p.Wait(); err != nil || !p.Stdout.Contains("--- PASS: "+t.Name()+" ") {
+		t.Errorf("the test has not passed inside the namespaces: %v", cmd.ProcessState)
 	} else {
 		t.Log(&p.Stdout)
 	}
