@@ -66,6 +66,7 @@ func isolate(t *testing.T, body func(work string)) {
 	if work := os.Getenv(workVariable); work != "" {
 		process.Run(t, exec.Command("ip", "link", "set", "lo", "up"))
 		must(t, unix.Mount("tmpfs", work, "tmpfs", 0, "mode=0700"))
+		must(t, unix.Mount("tmpfs", "/var/lib", "tmpfs", 0, "")) // agents of root use /var/lib/kith despite --dir
 
 		// Once the tmpfs is detached, only this second name identifies the images of the test.
 		work = filepath.Join(work, filepath.Base(work))

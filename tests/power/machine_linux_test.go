@@ -76,9 +76,13 @@ func kill(machines ...*machine) {
 
 var errExited = errors.New("the agent has exited")
 
+// checkRunning returns errLost if the agent rejects its state, and also errExited if it has stopped.
 func (m *machine) checkRunning() error {
 	if m.agent.hasEnded() {
-		return fmt.Errorf("%w on %s: %s", errExited, m.name, &m.agent.output)
+		return fmt.Errorf("%w: %w on %s: %s", errLost, errExited, m.name, &m.agent.output)
+	}
+	if m.agent.output.Contains("this node has lost its state") {
+		return fmt.Errorf("%w: %s reports that it has lost its state", errLost, m.name)
 	}
 	return nil
 }
