@@ -159,3 +159,84 @@ func TestCallsDuringReplayCatchUp(t *testing.T) {
 		calls.Wait()
 	})
 }
+
+// afterDowntime calls fn with a cluster in which "limit" has gone from 1 to 2 while charlie is down.
+func afterDowntime(t *testing.T, fn func(*testing.T, *kithtest.Cluster)) {
+	options := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
+	kithtest.Virtual(t, 3, options, func(t *testing.T, c *kithtest.Cluster) {
+		set := func(value string) {
+			if _, err := c.Node("alpha").KV().Set(t.Context(), "limit", []byte(value)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * time.Second)
+		}
+		set("1")
+		c.Kill("charlie")
+		set("2")
+		fn(t, c)
+	})
+}
+
+// TestStaleReadsCatchUp: in a sound cluster, no stale read returns before the node has what it has missed.
+func TestStaleReadsCatchUp(t *testing.T) {
+	afterDowntime(t, func(t *testing.T, c *kithtest.Cluster) {
+		node := c.Restart("charlie")
+
+		// This read gives up, and the others begin after the replay.
+		hasty, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, _ = node.KV().Stale().Get(hasty, "limit")
+
+		var reading sync.WaitGroup
+		for name, read := range staleReads(t.Context(), node) {
+			reading.Go(func() {
+				var item state.Item
+				err := errors.Join(read(), node.Sys().View(func(m *state.Machine) { item, _ = m.Get("limit") }))
+				if err != nil || string(item.Value) != "2" {
+					t.Errorf("%s: the limit is %q, %v", name, item.Value, err)
+				}
+			})
+		}
+		reading.Wait()
+	})
+}
+
+// TestCatchUpIsBounded: without a majority, all stale reads together wait only so long.
+func TestCatchUpIsBounded(t *testing.T) {
+	const ms = time.Millisecond
+	afterDowntime(t, func(t *testing.T, c *kithtest.Cluster) {
+		c.Kill("alpha")
+		c.Kill("bravo")
+
+		for _, tt := range []struct{ pause, timeout, want time.Duration }{
+			{ms, time.Minute, 299 * ms},
+			{200 * ms, time.Minute, 100 * ms},
+			{time.Second, time.Minute, 0},
+			{ms, 100 * ms, 50 * ms},
+		} {
+			node := c.Restart("charlie")
+			time.Sleep(tt.pause)
+
+			ctx, cancel := context.WithTimeout(t.Context(), tt.timeout)
+			began := time.Now()
+			for name, read := range staleReads(ctx, node) {
+				if err := read(); err != nil || time.Since(began) != tt.want {
+					t.Errorf("%v: %s returns %v after %v", tt, name, err, time.Since(began))
+				}
+			}
+			cancel()
+			c.Kill("charlie")
+		}
+
+		for timeout, want := range map[time.Duration]time.Duration{time.Minute: 3 * time.Second, 100 * ms: 50 * ms} {
+			keys := kv.NewStore(&replaying{Replica: c.Restart("charlie").Sys()}).Stale()
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			began := time.Now()
+			if _, err := keys.WaitChange(ctx, "other", 1); err != nil || time.Since(began) != want {
+				t.Errorf("a wait for %v that begins in the replay returns %v after %v", timeout, err, time.Since(began))
+			}
+			cancel()
+			c.Kill("charlie")
+		}
+	})
+}

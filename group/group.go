@@ -62,7 +62,8 @@ func (g *Group) Name() string { return g.name }
 
 // Stale returns the same group, whose Members, Leader, Explain and Watch read this node's own copy
 // without asking the cluster. The copy is usually up to date, but can be old on a node that is cut
-// off. After a restart, they wait until the node has applied its own log. Changes are the same.
+// off. After a restart, they wait until the node has applied its own log, and up to 300 ms from
+// Start for the changes that it has missed. Changes are the same.
 func (g *Group) Stale() *Group {
 	stale := *g
 	stale.stale = true

@@ -51,8 +51,9 @@ func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(t
 // up to date, but can be old on a node that is cut off. It never goes back while the node runs. Writes are the same.
 //
 // Its reads block only after a restart, until the node has applied its own log or their context ends.
-// On a node that has no state, they fail at once. A watch that begins before the log is applied also
-// waits up to 3 s for the changes that the node has missed.
+// They also wait for the changes that the node has missed, until 300 ms after Start at the latest. A watch
+// that begins before the log is applied waits up to 3 s for them. Neither of these two waits takes more than
+// half the time to the context's deadline. On a node that has no state, reads fail at once.
 func (s *Store) Stale() *Store {
 	return &Store{replica: s.replica, stale: true, turns: s.turns}
 }
@@ -62,6 +63,14 @@ func (s *Store) current() *Store { return &Store{replica: s.replica, turns: s.tu
 
 // barrier waits until this node's copy is current enough for replica.Read.
 func (s *Store) barrier(ctx context.Context, op, name string) error {
+	if s.stale {
+		replica.AwaitCatchUp(ctx, s.replica)
+	}
+	return s.confirm(ctx, op, name)
+}
+
+// confirm checks a read and, unless the store is stale, waits until a majority has confirmed this node's copy.
+func (s *Store) confirm(ctx context.Context, op, name string) error {
 	if err := checkText(op, name, name); err != nil {
 		return err
 	}
@@ -94,7 +103,7 @@ func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revi
 			s = s.current()
 		}
 	}
-	return s.barrier(ctx, op, name)
+	return s.confirm(ctx, op, name)
 }
 
 // catchUpTimeout is enough for a node that has restarted to find a leader.
@@ -102,11 +111,13 @@ const catchUpTimeout = 3 * time.Second
 
 // catchUp lets a node that still applies its log get the changes that it has missed, so that a watch does
 // not report them as new. Without a majority it gives up, and leaves the caller half of its time.
+// Once the log is applied, a watch waits as other reads do.
 func (s *Store) catchUp(ctx context.Context) {
 	if _, ok := errors.AsType[*replica.ReplayError](s.replica.View(func(*state.Machine) {})); !ok {
+		replica.AwaitCatchUp(ctx, s.replica)
 		return
 	}
-	if replica.Await(ctx, s.replica, true) != nil {
+	if _ = replica.Read(ctx, s.replica, func(*state.Machine) {}); ctx.Err() != nil {
 		return
 	}
 

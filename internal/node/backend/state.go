@@ -32,7 +32,7 @@ func (s State) In(session Session) State {
 }
 
 // Await blocks until a majority has confirmed the node's copy. With stale, it blocks only while the
-// node applies its own log after a restart.
+// node applies its own log and catches up after a restart.
 func (s State) Await(ctx context.Context, stale bool) error {
 	return replica.Await(ctx, s.replica, stale)
 }

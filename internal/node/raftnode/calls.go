@@ -47,6 +47,13 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return r.Barrier(ctx)
 }
 
+// awaitMissed is Barrier for the node itself: it does not count as a call, and may fail silently.
+func (n *Node) awaitMissed(ctx context.Context) {
+	if r, err := n.Replica(ctx); err == nil {
+		_ = r.Barrier(ctx) // otherwise the node's own copy serves
+	}
+}
+
 // Meter returns the counters of this node's work.
 func (n *Node) Meter() *usage.Meter { return &n.meter }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
+	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
@@ -124,6 +125,7 @@ type Node struct {
 
 	replaying context.Context // ends when the node has applied its own log, has none, or cannot read it
 	endReplay context.CancelFunc
+	catchUp   *replica.CatchUp // nil unless the node has started as a member
 
 	strangers chan bootstrap.Event // dials by other clusters, if this node has formed its own alone
 
@@ -209,6 +211,8 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 	n.replaying, n.endReplay = context.WithCancel(n.running)
 	if cfg.Observer || n.bootstrap.Identity().Record == nil {
 		n.endReplay()
+	} else {
+		n.usable, n.catchUp = replica.WithCatchUp(n.usable)
 	}
 	return n, nil
 }
@@ -236,6 +240,9 @@ func (n *Node) Start() {
 	n.done.Go(n.followStrangers)
 	n.done.Go(n.announce)
 	n.done.Go(n.recordHistory)
+	if n.catchUp != nil {
+		n.done.Go(func() { n.catchUp.Run(n.running, n.awaitMissed) })
+	}
 }
 
 // Close stops the replica and waits for it. Calls that wait fail when the context given to New ends.

@@ -2,12 +2,13 @@ package programs
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 )
 
 // A node restarts without a majority. It uses a default while it has no copy of a setting, so its
-// first read may fail, but must not wait for other nodes.
+// first read may fail, but must return within its deadline.
 func TestStaleReadsAfterRestartWithoutMajority(t *testing.T) {
 	run(t, func(p *program) {
 		read := func(ctx context.Context, _ int) error {
@@ -31,5 +32,33 @@ func TestStaleReadsAfterRestartWithoutMajority(t *testing.T) {
 
 		p.Heal()
 		p.must(p.Node("bravo").Ready(p.t.Context()))
+	})
+}
+
+// A node reads a setting at its start: from its own copy and, if that fails, from the cluster. The
+// setting has changed while the node was down.
+func TestStaleReadWithFallbackAfterRestart(t *testing.T) {
+	run(t, func(p *program) {
+		set := func(value string) {
+			_, err := p.Node("alpha").KV().Set(p.t.Context(), "database", []byte(value))
+			p.must(err)
+			time.Sleep(10 * time.Second)
+		}
+		set("former")
+		p.Leave("bravo")
+		set("present")
+
+		p.started = append(p.started, p.Restart("bravo"))
+		p.call(0, time.Second, func(ctx context.Context, _ int) error {
+			keys := p.Node("bravo").KV()
+			entry, err := keys.Stale().Get(ctx, "database")
+			if err != nil {
+				entry, err = keys.Get(ctx, "database")
+			}
+			if err == nil && string(entry.Value) != "present" {
+				err = fmt.Errorf("the node starts with the %s database", entry.Value)
+			}
+			return err
+		})
 	})
 }

@@ -1,0 +1,74 @@
+package replica
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// catchUpTime is how long after a restart stale reads wait for the changes that the node has missed.
+const catchUpTime = 300 * time.Millisecond
+
+// CatchUp is the one attempt of a node that has restarted to get the changes that it has missed,
+// before it serves stale reads. It is safe for concurrent use.
+type CatchUp struct {
+	done  chan struct{}
+	spent atomic.Pointer[time.Time] // the latest deadline of a caller that has given up
+}
+
+type catchUpKey struct{}
+
+// WithCatchUp returns a context for [Replica.Context], with which [AwaitCatchUp] waits until
+// [CatchUp.Run] has returned.
+func WithCatchUp(ctx context.Context) (context.Context, *CatchUp) {
+	c := &CatchUp{done: make(chan struct{})}
+	return context.WithValue(ctx, catchUpKey{}, c), c
+}
+
+// Run calls barrier with a context that ends with ctx, or after 300 ms. It must be called once.
+func (c *CatchUp) Run(ctx context.Context, barrier func(context.Context)) {
+	defer close(c.done)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	barrier(ctx)
+}
+
+// AwaitCatchUp blocks while r's node catches up after a restart, or until ctx ends. It leaves the
+// caller half of its time, also if several calls share one deadline.
+func AwaitCatchUp(ctx context.Context, r Replica) {
+	c, restarted := r.Context().Value(catchUpKey{}).(*CatchUp)
+	if !restarted {
+		return
+	}
+	select {
+	case <-c.done:
+		return
+	default:
+	}
+
+	var half <-chan time.Time
+	deadline, limited := ctx.Deadline()
+	if limited {
+		if spent := c.spent.Load(); spent != nil && !deadline.After(*spent) {
+			return
+		}
+		half = time.After(time.Until(deadline) / 2)
+	}
+
+	select {
+	case <-c.done:
+	case <-ctx.Done():
+	case <-half:
+		c.giveUp(deadline)
+	}
+}
+
+// giveUp ends the waiting of later calls with this deadline or an earlier one.
+func (c *CatchUp) giveUp(deadline time.Time) {
+	for {
+		spent := c.spent.Load()
+		if spent != nil && spent.After(deadline) || c.spent.CompareAndSwap(spent, &deadline) {
+			return
+		}
+	}
+}
