@@ -58,7 +58,8 @@ type Config struct {
 	// all found each other there. Further nodes join. Start waits for this as long as its context
 	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
 	// addresses in Join, unless JoinPort is set. If the list has a stopped member at that address,
-	// the node takes the address, and logs how to remove that member. With JoinPort, or with a name
+	// the node takes the address, and logs how to remove that member. Remove it by name, because its
+	// former address now belongs to the running node. With JoinPort, or with a name
 	// that is listed elsewhere, it waits instead until that entry moves or is removed. For nodes
 	// that share a machine or have a peers file, see "A reused address" in docs/reference/nodes.md.
 	// A name in Join whose first part is the node's name serves as Advertise.
@@ -111,6 +112,8 @@ type Config struct {
 	// ForgetAfter is how long a peer may be gone before the leader removes it from the list of the
 	// whole cluster, for clusters whose machines come and go. Voters are never removed. 0 means
 	// never; set it on all nodes. It has no effect if a server provides the list.
+	//
+	// The time starts again with each Raft leader, and so with each deploy. An hour suits most clusters.
 	ForgetAfter time.Duration
 
 	// Standalone permits a node without a peers file although its configuration says that it

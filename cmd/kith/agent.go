@@ -99,7 +99,7 @@ its name, the agent fails with the reason.`,
 	f.BoolVar(&o.config.Observer, "observer", false, "run without a disk and a vote, outside the peers list; needs the key, and --join or the voters' peers file")
 	f.BoolVar(&o.tieBreaker, "tie-breaker", false, "vote, but hand leadership on to another voter; for a small or distant third machine")
 	f.BoolVar(&o.config.WritePeers, "write-peers", false, "write the list that the cluster has agreed on to the peers file")
-	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list (default: never)")
+	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list, such as 1h; starts again with each Raft leader (default: never)")
 	f.BoolVar(&o.retire, "retire-on-stop", false, "remove this node from the peers list when the agent is stopped, for machines that do not return")
 	graceFlag(f, &o.config.DrainTimeout, "calls and requests")
 	f.BoolVar(&o.config.Standalone, "standalone", false, "without a peers file, run a cluster of one node even if the node belongs to a cluster")
