@@ -72,6 +72,12 @@ type PathChooser interface {
 	Paths(answer *Peers) []string
 }
 
+// firstAnswerChecker is the PathChooser of a node, which knows a list that is not among the copies.
+type firstAnswerChecker interface {
+	// CheckFirst returns why a valid answer is too short to be the first one, nil if it is not.
+	CheckFirst(answer *Peers) error
+}
+
 // SyncState describes the synchronization of a [Syncer].
 type SyncState struct {
 	URL         string        `json:"url"`                  // without user, password and query
@@ -172,6 +178,18 @@ func (s *Syncer) newestCopy() (newest *Peers, at string, written time.Time) {
 	return newest, at, written
 }
 
+// checkFirst asks a firstAnswerChecker about each valid answer until one is accepted.
+func (s *Syncer) checkFirst(answer *Peers) error {
+	checker, ok := s.paths.(firstAnswerChecker)
+	if !ok || s.allowShrink.Load() || answer.Validate() != nil {
+		return nil
+	}
+	if err := checker.CheckFirst(answer); err != nil {
+		return fmt.Errorf("peers: %w", err)
+	}
+	return nil
+}
+
 // chooseCopies applies SyncerConfig.Paths to an answer. It drops a list from a file that has turned
 // out to be another cluster's.
 func (s *Syncer) chooseCopies(answer *Peers) {
@@ -255,8 +273,11 @@ func (s *Syncer) Once(ctx context.Context) error {
 	list, err := s.fetcher.fetch(ctx, s.limit())
 	err = withKeySource(err, s.fetcher.apikey, s.keySource)
 	if err == nil && list != nil {
-		s.chooseCopies(list)
-		if err = s.acceptable(list, s.list()); err != nil {
+		if err = s.checkFirst(list); err == nil {
+			s.chooseCopies(list)
+			err = s.acceptable(list, s.list())
+		}
+		if err != nil {
 			s.fetcher.etag = "" // or the next answer would be "not modified"
 		}
 	}

@@ -31,6 +31,7 @@ func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 		Remote:   slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }),
 		Address:  m.Raft.AddressProblem(),
 		Unlisted: m.Raft.Unlisted(),
+		Outdated: m.Edits.Outdated(),
 		Extra:    waiting.Extra,
 		Blocked:  waiting.Blocked,
 		Leaving:  waiting.Leaving,

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ var (
 	peersEditMissed = kind{"peers-edit-missed", problem, aboutNodes, unhealthy}
 	// There is a peers file whose edits would not reach the node.
 	peersFileUnused = kind{"peers-file-unused", warning, aboutNodes, 0}
-	// The node does not use `/etc/peers.json`: it is standalone, or its server lists other peers.
+	// The node does not use `/etc/peers.json`: it is standalone, or its server lists other peers. Or its peers file has missed the changes of a former server.
 	peersFileIgnored = kind{"peers-file-ignored", notice, aboutNodes, 0}
 	// A change in the server's list waits for further answers.
 	peersUnconfirmed = kind{"peers-unconfirmed", warning, aboutNodes, 0}
@@ -54,6 +55,8 @@ type PeersList struct {
 	Missed, Unused []string
 	// Ignored are sentences about a peers file that may not be meant for the node.
 	Ignored []string
+	// Outdated are the peers in which the node's file differs, because it has missed the changes of a server.
+	Outdated []string
 	// Own are the names in the node's own list, if it would bootstrap with that on an empty disk.
 	Own []string
 }
@@ -92,6 +95,12 @@ func (d *diagnosis) unapplied(n *Node) {
 	d.addEach(peersEditMissed, self, n.List.Missed...)
 	d.addEach(peersFileUnused, self, n.List.Unused...)
 	d.addEach(peersFileIgnored, self, n.List.Ignored...)
+	if names := n.List.Outdated; len(names) > 0 {
+		d.add(peersFileIgnored, self, "%s differs from the cluster's list in %s, and is not applied, because it has not changed "+
+			"since this node followed $PEERS_SYNC_URL", cmp.Or(n.Status.PeersPath, "Config.Peers"), phrase.Some(names)).
+			remedy("; update the file to the cluster's list; to apply its present content, change it back afterwards, " +
+				"or run `kith peers remove NAME` for a peer that it lacks")
+	}
 
 	if names := n.List.Unconfirmed; len(names) > 0 {
 		d.add(peersUnconfirmed, self, "the server's list differs in %s, which applies if further answers confirm it%s",

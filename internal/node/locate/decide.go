@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
@@ -48,6 +49,8 @@ type Decision struct {
 	File Choice
 	// Copy is the preferred file for the list of a server.
 	Copy Choice
+	// Ignored is the file that a node with a server would follow without it. It may be Copy.
+	Ignored peerlist.File
 	// Searched are the places where a file could appear that the node would use after a restart.
 	Searched []string
 	// Last duplicates [Facts.Last].

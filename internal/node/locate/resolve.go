@@ -29,6 +29,13 @@ func ResolveCopies(f Facts, files disk.FS, answer *peers.Peers) (paths []string)
 	return paths
 }
 
+// CheckFirstAnswer returns why a node must not take a valid answer as its server's first one, nil if
+// it may. The error matches peers.ErrShrink. It blocks as [Resolve] does.
+func CheckFirstAnswer(f Facts, files disk.FS, answer *peers.Peers) (err error) {
+	probeFor(f, files, func(f Facts) { err = f.checkFirstAnswer(answer) })
+	return err
+}
+
 // probeFor calls decide until that needs no more than Facts.InUse has. It probes one directory at a
 // time, because the answer may make the next one irrelevant.
 func probeFor(f Facts, files disk.FS, decide func(Facts)) {

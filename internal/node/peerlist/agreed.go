@@ -67,6 +67,8 @@ type Reconciler struct {
 	file, self string        // see WriteBack
 	name       string        // see Describe
 	server     *peers.Syncer // nil unless the list comes from one
+	ignored    File          // see Ignore
+	standIn    *peers.Peers  // see StandIn
 	wrote      bool          // the file, since Run has last looked; belongs to Run
 
 	applying  sync.Mutex // serialises calls of apply, so that the last one has the newest list; locked before mu
@@ -77,6 +79,8 @@ type Reconciler struct {
 	revision  uint64       // see Base
 	saved     *peers.Peers // Base.Agreed
 	served    []string     // Base.Served
+	record    FileRecord   // belongs to base, and is replaced with it
+	stored    FileRecord   // as advance has last written it
 	agreed    *peers.Peers // the latest that this process has seen
 	edited    *peers.Peers
 	conflicts []Conflict
@@ -102,7 +106,7 @@ func NewReconciler(cluster Cluster, fs disk.FS, dir string, log *slog.Logger, ap
 		return nil, err
 	}
 	r.base, r.writing, r.proposed, r.revision, r.saved = base.Read, base.Writing, base.Proposed, base.Revision, base.Agreed
-	r.served = base.Served
+	r.served, r.record, r.stored = base.Served, base.FileRecord, base.FileRecord
 	return r, nil
 }
 
@@ -244,6 +248,7 @@ func (r *Reconciler) expireUndone() {
 func (r *Reconciler) save(base Base) error {
 	r.mu.Lock()
 	base.Agreed, base.Revision, base.Served = r.saved, r.revision, r.served
+	base.FileRecord = r.record
 	r.mu.Unlock()
 	return r.write(base)
 }

@@ -32,6 +32,8 @@ type Base struct {
 	// Discovered means that Read comes from package discovery, and that no cluster has confirmed it.
 	// Releases before 0.8.0 ignore and drop it.
 	Discovered bool `json:"discovered,omitempty"`
+
+	FileRecord
 }
 
 // LoadBase returns the base in a state directory, the zero one if there is none.

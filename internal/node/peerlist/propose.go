@@ -176,14 +176,14 @@ func (r *Reconciler) propose(ctx context.Context, m merger) error {
 
 // advance replaces the base by one that is valid at the revision of m: on disk, then in memory.
 func (r *Reconciler) advance(m merger, next Base) error {
-	next.Agreed, next.Revision = m.agreed, m.revision
+	next.Agreed, next.Revision, next.FileRecord = m.agreed, m.revision, m.record
 	r.mu.Lock()
 	if _, err := m.agreed.Get(r.name); err != nil { // this node may have to start again before it has handed over its vote
 		next.Agreed = r.saved
 	}
 	next.Served = r.compared.served
 	same := r.revision == next.Revision && Same(r.base, next.Read) && (r.proposed == nil) == (next.Proposed == nil)
-	same = same && slices.Equal(r.served, next.Served)
+	same = same && slices.Equal(r.served, next.Served) && r.stored.equal(m.record)
 	r.mu.Unlock()
 	if !same {
 		if err := r.write(next); err != nil {
@@ -194,7 +194,7 @@ func (r *Reconciler) advance(m merger, next Base) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.base, r.proposed, r.revision, r.saved = next.Read, next.Proposed, next.Revision, next.Agreed
-	r.served = next.Served
+	r.served, r.record, r.stored = next.Served, m.record, m.record
 	for _, c := range m.undone {
 		if !slices.Contains(r.undone, c) {
 			r.undone = append(r.undone, c)

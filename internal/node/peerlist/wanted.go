@@ -23,6 +23,7 @@ type merger struct {
 
 	base, edited *peers.Peers // between which the edits are
 	next         *peers.Peers // the base once the cluster has the edits
+	record       FileRecord   // belongs to base and next
 	undone       []Conflict
 }
 
@@ -48,10 +49,13 @@ func (r *Reconciler) Waiting() Waiting {
 
 // merged returns the list that this node wants, and updates what it reports. mu is held.
 func (r *Reconciler) merged() merger {
-	m := merger{base: r.base, edited: r.edited, list: r.edited, next: r.edited, differs: true}
-	if agreed, revision := r.cluster.AgreedPeers(); revision > 0 {
-		r.agreed, m.revision = agreed, revision
+	agreed, revision := r.cluster.AgreedPeers()
+	if revision > 0 {
+		r.agreed = agreed
 	}
+	r.updateRecord()
+
+	m := merger{revision: revision, base: r.base, edited: r.edited, record: r.record, list: r.edited, next: r.edited, differs: true}
 	if r.conflicts, r.waiting = nil, (Waiting{}); r.agreed == nil {
 		return m
 	}

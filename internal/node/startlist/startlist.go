@@ -113,6 +113,11 @@ func (c copies) Paths(answer *peers.Peers) []string {
 	return locate.ResolveCopies(c.facts.RefreshFiles(), c.files, answer)
 }
 
+// CheckFirst is called by the Syncer with each valid answer until it accepts one.
+func (c copies) CheckFirst(answer *peers.Peers) error {
+	return locate.CheckFirstAnswer(c.facts.RefreshFiles(), c.files, answer)
+}
+
 // newSyncer returns a Syncer for the node's server, with the newest copy of its list.
 func (cfg Config) newSyncer(facts locate.Facts, self *endpoint.Config) (*peers.Syncer, error) {
 	if paths := locate.ResolveCopies(facts, self.Host.FS, nil); facts.Named == "" && len(paths) > 0 {
@@ -171,6 +176,10 @@ func (cfg Config) observe(ctx context.Context, d locate.Decision, self *endpoint
 // Apply gives edits the first list of the node with this name, and the file to write changes to.
 func (l Lists) Apply(edits *peerlist.Reconciler, name string) error {
 	edits.Describe(name, l.Edits.Syncer)
+	edits.Ignore(l.Ignored)
+	if l.Fault != nil {
+		edits.StandIn(l.List)
+	}
 	if l.writeBack && l.Edits.Path != "" && l.Edits.Syncer == nil {
 		edits.WriteBack(l.Edits.Path, name)
 	}

@@ -16,9 +16,9 @@ func (m *machine) installInEtc(list string) {
 	m.write("/etc/key", kith.NewKey())
 }
 
-// serveList makes the nodes follow a server with three peers.
-func (m *machine) serveList() {
-	list := m.list("", m.ports[:3])
+// serveList makes the nodes follow a server with so many peers.
+func (m *machine) serveList(peers int) {
+	list := m.list("", m.ports[:peers])
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, list) }))
 	m.t.Cleanup(server.Close)
 
@@ -55,7 +55,7 @@ func TestHostUpgradeWithFilesInEtc(t *testing.T) {
 
 func TestHostUpgradeWithListServer(t *testing.T) {
 	m := newHost(t)
-	m.serveList()
+	m.serveList(3)
 	m.write("/etc/key", kith.NewKey())
 	t.Setenv("KITH_KEY_FILE", "/etc/key")
 

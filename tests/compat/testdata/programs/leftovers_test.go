@@ -62,7 +62,7 @@ func TestHostListServerBesideOldFile(t *testing.T) {
 	m.own("/etc/peers.json")
 	t.Setenv("KITH_KEY_FILE", "/etc/key")
 
-	m.serveList()
+	m.serveList(3)
 	m.start("shop", 0)
 	if now, _ := os.ReadFile("/etc/peers.json"); string(now) != old {
 		m.check(errors.New("/etc/peers.json has changed"))

@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,11 +25,16 @@ type serviceSettings struct {
 	Unnamed bool // one node without a name
 	Cluster string
 	Dir     string // the parent of the state directories
+
+	Nodes     int           // instead of three
+	OnlyStart bool          // it does not wait for its cluster
+	Linger    time.Duration // before it counts its peers
 }
 
 // serviceRun is what a service prints.
 type serviceRun struct {
 	Name        string // of the first node
+	Peers       int    // in its list
 	EarlierRuns int
 	Findings    []string // why kith doctor fails
 }
@@ -63,6 +69,11 @@ func (s serviceSettings) run() (seen serviceRun) {
 		defer node.Close()
 	}
 
+	time.Sleep(s.Linger)
+	if seen.Peers = len(nodes[0].Peers().Peers); s.OnlyStart {
+		return seen
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_, err := nodes[0].KV().Update(ctx, "runs", func(runs []byte) ([]byte, error) {
@@ -79,9 +90,9 @@ func (s serviceSettings) run() (seen serviceRun) {
 	}
 }
 
-// start returns the nodes when all are ready.
+// start returns the nodes when all are ready or, with OnlyStart, have started.
 func (s serviceSettings) start(ctx context.Context) []*kith.Node {
-	names := nodeNames[:3]
+	names := nodeNames[:cmp.Or(s.Nodes, 3)]
 	if s.Unnamed {
 		names = []string{""}
 	}
@@ -97,7 +108,9 @@ func (s serviceSettings) start(ctx context.Context) []*kith.Node {
 
 			node, err := kith.Start(ctx, cfg)
 			exitOn(err)
-			exitOn(node.Ready(ctx))
+			if !s.OnlyStart {
+				exitOn(node.Ready(ctx))
+			}
 			nodes[i] = node
 		})
 	}
