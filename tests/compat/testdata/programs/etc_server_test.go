@@ -82,7 +82,7 @@ func TestHostRestartWithoutServer(t *testing.T) {
 	m.wantPeers(serviceSettings{Nodes: 4}, 4)
 
 	t.Setenv("PEERS_SYNC_URL", "")
-	m.wantPeers(serviceSettings{Nodes: 4, Linger: time.Second}, 4)
+	m.wantPeers(serviceSettings{Nodes: 4, Linger: time.Second, NoDoctor: true}, 4) // delta reports that it has no file
 }
 
 // The operator edits the file before that restart.

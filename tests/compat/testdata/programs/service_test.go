@@ -26,8 +26,9 @@ type serviceSettings struct {
 	Cluster string
 	Dir     string // the parent of the state directories
 
-	Nodes     int           // instead of three
-	OnlyStart bool          // it does not wait for its cluster
+	Nodes     int  // instead of three
+	OnlyStart bool // it does not wait for its cluster
+	NoDoctor  bool
 	Linger    time.Duration // before it counts its peers
 }
 
@@ -80,7 +81,9 @@ func (s serviceSettings) run() (seen serviceRun) {
 		seen.EarlierRuns = len(runs)
 		return make([]byte, len(runs)+1), nil
 	})
-	exitOn(err)
+	if exitOn(err); s.NoDoctor {
+		return seen
+	}
 
 	for settled := time.Now().Add(5 * time.Second); ; time.Sleep(250 * time.Millisecond) {
 		seen.Findings, err = doctor(ctx, nodes[0])
