@@ -20,7 +20,7 @@ import (
 // restore is a complete or unfinished restore for this node's name.
 type restore struct {
 	recovery.Content
-	base peerlist.Base // has the backup's list, if the restore is complete
+	base peerlist.Base // has the backup's list, once the restore has written that
 }
 
 // checkRestores returns an error if the node of a complete decision would pass over a restore. It
@@ -86,7 +86,7 @@ func (f Facts) stateRoot() string { return cmp.Or(f.WorkDir.abs(f.Dir), f.Parent
 
 func (f Facts) findRestores(files disk.FS, name string) (all []restore) {
 	for _, c := range recovery.Find(files, f.stateRoot(), name) {
-		base, _ := peerlist.LoadBase(files, c.Dir) // without a list, only the place counts
+		base, _ := peerlist.LoadBase(files, c.BaseDir(files)) // without a list, only the place counts
 		all = append(all, restore{c, base})
 	}
 	return all
@@ -95,7 +95,7 @@ func (f Facts) findRestores(files disk.FS, name string) (all []restore) {
 // isInOwnPlace reports whether the place of a restore shows that it is for this node, whose
 // directory is own. Elsewhere it may be for another service whose node has the same name.
 func (f Facts) isInOwnPlace(r restore, own, name string) bool {
-	return r.Dir == own || r.Dir == f.stateRoot() || r.Dir == filepath.Join(f.stateRoot(), name)
+	return slices.Contains([]string{own, filepath.Dir(own), f.stateRoot(), filepath.Join(f.stateRoot(), name)}, r.Dir)
 }
 
 // isOfCluster reports whether the list of a restore has the label of the node's list, and no other

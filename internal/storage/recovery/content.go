@@ -44,6 +44,14 @@ func (c Content) Leftovers() []string {
 	return []string{filepath.Join(c.Dir, newDir), filepath.Join(c.Dir, intentFile)}
 }
 
+// BaseDir returns the directory in which a restore has its peers list at present. It blocks for the disk.
+func (c Content) BaseDir(fs disk.FS) string {
+	if staged := list(fs, filepath.Join(c.Dir, newDir)); c.Kind == Unfinished && staged.has(statedir.PeersBaseFile) {
+		return staged.dir
+	}
+	return c.Dir
+}
+
 // Inspect describes a directory. One that is missing or unreadable has [NoState]. Inspect changes
 // nothing, takes no lock, and blocks for the disk.
 func Inspect(fs disk.FS, dir string) Content { return list(fs, dir).content() }
