@@ -10,6 +10,8 @@ import (
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/recovery"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -77,6 +79,21 @@ func (cfg Config) discover(ctx context.Context, facts locate.Facts, former locat
 	})
 }
 
+// checkRestoredName refuses a discovered list for a restore whose own list lacks the node. The
+// restored cluster would keep that list, and admit none of the discovered nodes.
+func checkRestoredName(files disk.FS, d locate.Decision) error {
+	if len(d.List.Peers) < 2 || recovery.Inspect(files, d.Dir.Path).Kind != recovery.Restored {
+		return nil
+	}
+
+	base, _ := peerlist.LoadBase(files, d.Dir.Path) // the node can do without a damaged one
+	if _, err := base.Read.Get(d.Owner.Name); base.Read == nil || err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s has a restore, and the backup's peers list does not have %s: "+
+		"list the new nodes in a peers file, and start them with that file in $PEERS_PATH", d.Dir.Path, d.Owner.Name)
+}
+
 // record saves facts.Joined in the state directory that the node has with that list.
 func record(facts locate.Facts, self *endpoint.Config) error {
 	d, err := locate.Resolve(facts, self.Host.FS)
@@ -87,6 +104,10 @@ func record(facts locate.Facts, self *endpoint.Config) error {
 		if run.Dir == d.Dir.Path && !isEmpty(run) {
 			return fmt.Errorf("%s has the state of an earlier run: name it with Config.Dir (kith agent --dir), or move it away", run.Dir)
 		}
+	}
+
+	if err := checkRestoredName(self.Host.FS, d); err != nil {
+		return err
 	}
 
 	lock, err := self.OpenStateDir(d.Dir.Path, d.Owner)
