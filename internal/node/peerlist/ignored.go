@@ -1,6 +1,13 @@
 package peerlist
 
-import "github.com/kith-go/kith/peers"
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"strings"
+
+	"github.com/kith-go/kith/peers"
+)
 
 // File is a peers file and its content at the node's start. List is nil unless that is valid.
 type File struct {
@@ -22,7 +29,21 @@ type FileRecord struct {
 // IsOutdated reports whether a file with this list, which must not be nil, has missed changes of a
 // server and has not been edited since.
 func (b Base) IsOutdated(list *peers.Peers) bool {
-	return sameOrNil(b.Outdated, list) || sameOrNil(b.Ignored, list) && !sameOrNil(b.Read, list)
+	return sameContent(b.Outdated, list) || sameContent(b.Ignored, list) && !sameContent(b.Read, list)
+}
+
+// sameContent is [Same], but also ignores the order of keys within unknown fields, which formatters
+// change. It is false if recorded is nil.
+func sameContent(recorded, list *peers.Peers) bool {
+	decode := func(text string) (value any) {
+		d := json.NewDecoder(strings.NewReader(text))
+		d.UseNumber()
+		_ = d.Decode(&value) // entries has encoded it
+		return value
+	}
+	equal := func(a, b string) bool { return a == b || reflect.DeepEqual(decode(a), decode(b)) }
+
+	return recorded != nil && (Same(recorded, list) || maps.EqualFunc(entries(recorded), entries(list), equal))
 }
 
 func (f FileRecord) equal(other FileRecord) bool {

@@ -89,6 +89,23 @@ func TestFileAfterServer(t *testing.T) {
 	}
 }
 
+func TestReformattedFileIsNoEdit(t *testing.T) {
+	withRack := func(rack string) (list *peers.Peers) {
+		text := `{"replicas": [{"pid": 1, "name": "a", "ip_address": "10.0.0.1", "port": 6000, "rack": ` + rack + `}]}`
+		if err := json.Unmarshal([]byte(text), &list); err != nil {
+			t.Fatal(err)
+		}
+		return list
+	}
+
+	base := Base{Read: lettered("ab"), FileRecord: FileRecord{Ignored: withRack(`{"unit": 2, "row": 1}`)}}
+	for rack, want := range map[string]bool{`{"row":1,"unit":2}`: true, `{"row":2,"unit":1}`: false} {
+		if got := base.IsOutdated(withRack(rack)); got != want {
+			t.Errorf("%s: outdated is %v", rack, got)
+		}
+	}
+}
+
 // restart returns the Reconciler for a step of TestFileAfterServer.
 func restart(t *testing.T, cluster Cluster, dir string, step []string, list *peers.Peers) *Reconciler {
 	r, err := NewReconciler(cluster, disk.System{}, dir, slog.New(slog.DiscardHandler), func(*peers.Peers) error { return nil })
