@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/storage/safefile"
 )
 
 // newCluster are the flags of the commands that begin a new cluster with existing state, and
@@ -223,8 +224,30 @@ func (n *newCluster) start(d *recovery.Directory) error {
 			n.say("its former state is now %s", former)
 		}
 		n.say("\nNext:\n  1. On all other nodes, remove the state directory, or run kith reset: it belongs to the former cluster.\n"+
-			"  2. Start %s with --dir %s.\n  3. Start the others. They join as new members.", d.Name, phrase.Word(d.Path))
+			"  2. Start %s, and check that it logs the state directory %s.\n"+
+			"  3. Then start the others. They join as new members.", d.Name, phrase.Word(d.Path))
+		if top, uid := belowOtherUser(d.Path); top != "" {
+			n.say("\nUser ID %[2]d cannot read this state. If %[1]s runs as that user, it may start empty: first run `chown -R %[2]d %[3]s`.",
+				d.Name, uid, phrase.Word(top))
+		}
 	})
+}
+
+// belowOtherUser returns dir, or the nearest directory above, if that is directly in a directory of
+// a user who is neither root nor this process's. top is "" if there is none. systemd corrects the
+// owners in a state directory only if the directory itself has the wrong one.
+func belowOtherUser(dir string) (top string, uid int) {
+	top, _ = filepath.Abs(dir) // the command has just used that path
+	for ; top != filepath.Dir(top); top = filepath.Dir(top) {
+		info, err := os.Stat(filepath.Dir(top))
+		if err != nil {
+			break
+		}
+		if uid, _ := safefile.Owner(info); uid > 0 && uid != os.Geteuid() {
+			return top, uid
+		}
+	}
+	return "", 0
 }
 
 // confirm asks the user to continue.

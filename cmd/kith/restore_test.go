@@ -45,6 +45,18 @@ func TestRefusedRestoreLeavesNoMark(t *testing.T) {
 	}
 }
 
+// A node cannot recognize a restore that it may not read, so the command has to warn.
+func TestRestoreBelowOtherUser(t *testing.T) {
+	backup, parent := filepath.Join("..", "..", "testdata", "0.9.0", "backup"), t.TempDir()
+	if err := os.Chown(parent, 12345, 12345); err != nil {
+		t.Skip("needs root:", err)
+	}
+
+	top := filepath.Join(parent, "shop")
+	cli(t, "restore", backup, "--dir", filepath.Join(top, "alpha"), "--name", "alpha", "--yes").
+		want(t, exitOK, "`chown -R 12345 "+top+"`")
+}
+
 // A node without --dir stops beside a restore in the parent, and uses one in its own directory, also
 // if it has no list and would otherwise wait for the expected nodes.
 func TestRestoreWithoutDir(t *testing.T) {
