@@ -178,7 +178,7 @@ func (s *Syncer) newestCopy() (newest *Peers, at string, written time.Time) {
 	return newest, at, written
 }
 
-// checkFirst asks a firstAnswerChecker about each valid answer until one is accepted.
+// checkFirst asks a firstAnswerChecker about each valid answer, unless the list may shrink.
 func (s *Syncer) checkFirst(answer *Peers) error {
 	checker, ok := s.paths.(firstAnswerChecker)
 	if !ok || s.allowShrink.Load() || answer.Validate() != nil {

@@ -113,7 +113,7 @@ func (c copies) Paths(answer *peers.Peers) []string {
 	return locate.ResolveCopies(c.facts.RefreshFiles(), c.files, answer)
 }
 
-// CheckFirst is called by the Syncer with each valid answer until it accepts one.
+// CheckFirst is called by the Syncer with each valid answer until the node knows an agreed list.
 func (c copies) CheckFirst(answer *peers.Peers) error {
 	return locate.CheckFirstAnswer(c.facts.RefreshFiles(), c.files, answer)
 }
