@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -29,6 +30,7 @@ type serviceSettings struct {
 	Nodes     int  // instead of three
 	OnlyStart bool // it does not wait for its cluster
 	NoDoctor  bool
+	BackUp    bool          // after it has counted this run
 	Linger    time.Duration // before it counts its peers
 }
 
@@ -38,6 +40,7 @@ type serviceRun struct {
 	Peers       int    // in its list
 	EarlierRuns int
 	Findings    []string // why kith doctor fails
+	Backup      []byte
 }
 
 func TestMain(m *testing.M) {
@@ -81,7 +84,12 @@ func (s serviceSettings) run() (seen serviceRun) {
 		seen.EarlierRuns = len(runs)
 		return make([]byte, len(runs)+1), nil
 	})
-	if exitOn(err); s.NoDoctor {
+	if exitOn(err); s.BackUp {
+		var backup bytes.Buffer
+		exitOn(nodes[0].Backup(ctx, &backup))
+		seen.Backup = backup.Bytes()
+	}
+	if s.NoDoctor {
 		return seen
 	}
 

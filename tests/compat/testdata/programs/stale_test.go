@@ -2,6 +2,7 @@ package programs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -61,4 +62,49 @@ func TestStaleReadWithFallbackAfterRestart(t *testing.T) {
 			return err
 		})
 	})
+}
+
+// After a power cut, one node is back before the others. Its program loads many settings from the
+// node's copy, with a deadline for each and one for all.
+func TestStaleSettingsAfterRestartAlone(t *testing.T) {
+	run(t, func(p *program) {
+		p.restartAlone("bravo")
+		all, cancel := context.WithTimeout(p.t.Context(), 200*time.Millisecond)
+		defer cancel()
+
+		for range 100 {
+			ctx, cancel := context.WithTimeout(all, 50*time.Millisecond)
+			_, err := p.Node("bravo").KV().Stale().Get(ctx, "key/0")
+			cancel()
+			p.check(err)
+		}
+		p.Heal()
+	})
+}
+
+// A client of that node reads one setting, with a short deadline.
+func TestStaleClientAfterRestartAlone(t *testing.T) {
+	run(t, func(p *program) {
+		p.restartAlone("bravo")
+		ctx, cancel := context.WithTimeout(p.t.Context(), 100*time.Millisecond)
+		defer cancel()
+
+		_, err := p.client("bravo").Stale().Get(ctx, "key/0")
+		p.check(errors.Join(err, ctx.Err()))
+		p.Heal()
+	})
+}
+
+// restartAlone writes key/0, and restarts a node behind a partition. It gives the node time to apply
+// its log, because stale reads fail until then in releases before 0.9.0.
+func (p *program) restartAlone(name string) {
+	for caller := range 2 { // the second write stores that the first is committed
+		p.must(p.write(100)(p.t.Context(), caller))
+		time.Sleep(time.Second)
+	}
+
+	p.Kill(name)
+	p.Partition([]string{name})
+	p.started = append(p.started, p.Restart(name))
+	time.Sleep(20 * time.Millisecond)
 }

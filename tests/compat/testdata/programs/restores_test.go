@@ -1,0 +1,51 @@
+package programs
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/storage/recovery"
+)
+
+// backUpAndLose runs the service in shop once, and returns its backup. Then its state is lost.
+func (m *machine) backUpAndLose() []byte {
+	m.t.Setenv("STATE_DIRECTORY", m.mkdir("lost"))
+	backup := m.startWith("shop", serviceSettings{BackUp: true, NoDoctor: true}, 0).Backup
+	m.t.Setenv("STATE_DIRECTORY", m.mkdir("state"))
+	return backup
+}
+
+// restore does what kith restore does for alpha, in a directory of the machine.
+func (m *machine) restore(backup []byte, dir string) {
+	b, err := recovery.Open(bytes.NewReader(backup), int64(len(backup)))
+	m.must(err)
+	d, err := b.CreateDirectory(filepath.Join(m.t.TempDir(), "alpha"), "alpha")
+	m.must(err)
+	_, err = d.StartCluster(time.Now())
+	m.must(err)
+	m.must(d.Close())
+
+	m.mkdir(filepath.Dir(dir))
+	dir = filepath.Join(m.dir, dir)
+	m.must(os.Rename(d.Path, dir))
+	m.must(filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		m.own(path)
+		return err
+	}))
+}
+
+// One of a user's two services is restored. The other has the same node names, and starts first.
+func TestRestoreBesideNewService(t *testing.T) {
+	m := newMachine(t)
+	m.install("shop", "shop", kith.NewKey(), m.ports)
+	m.install("mailer", "mailer", kith.NewKey(), m.ports[3:])
+	m.restore(m.backUpAndLose(), "state/shop/alpha")
+
+	m.start("mailer", 0)
+	m.start("shop", 1)
+}
