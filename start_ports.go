@@ -159,7 +159,7 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 	}
 
 	if e.MayHaveMoved() {
-		if err := n.raft.CheckHolder(ctx); err != nil {
+		if err := n.raft.Mover().CheckHolder(ctx, e.Self); err != nil {
 			return n.gossipError(ctx, err)
 		}
 	}

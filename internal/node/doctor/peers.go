@@ -29,7 +29,7 @@ func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 	f.List = health.PeersList{
 		Listed:   len(list.Peers),
 		Remote:   slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }),
-		Address:  m.Raft.AddressProblem(),
+		Address:  m.Raft.Mover().AddressProblem(),
 		Unlisted: m.Raft.Unlisted(),
 		Outdated: m.Edits.Outdated(),
 		Extra:    waiting.Extra,

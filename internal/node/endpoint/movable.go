@@ -21,6 +21,9 @@ func (e *Endpoint) MustPublish() bool {
 	return e.FormerHost != "" || e.placesItself() && e.cfg.Advertise != ""
 }
 
+// ConfiguredHost returns the host in Config.Advertise, "" if there is none.
+func (e *Endpoint) ConfiguredHost() string { return e.cfg.Advertise }
+
 // placesItself reports whether the node has an entry that no list of its own states.
 func (e *Endpoint) placesItself() bool { return e.cfg.NoOwnList && e.cfg.Observer == nil }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/membership"
 )
 
 // Two nodes that run as one member have copies of one state directory, and the one that started
@@ -53,16 +52,6 @@ func (n *Node) ExplainName(ctx context.Context, holder netip.AddrPort, err error
 			"To keep only this machine as %[1]s, stop the node at %[2]s, empty both state directories, and start this node; "+
 			"if %[1]s is the only voter, move that node's state directory here instead",
 		n.cfg.Name, holder, n.link.Addr(), n.cfg.Dir)}
-}
-
-// CheckHolder returns a *membership.NameTakenError if another run of this node answers at its listed
-// address (S23). It blocks for less than a second, unless nodes are late.
-func (n *Node) CheckHolder(ctx context.Context) error {
-	if !n.runsAsListed(ctx, n.cfg.Self, n.cfg.Incarnation) {
-		return nil
-	}
-	holder := netip.AddrPortFrom(ipOf(n.cfg.Self), n.cfg.Self.Control())
-	return &membership.NameTakenError{Name: n.cfg.Name, Addr: n.link.Addr(), Holder: holder}
 }
 
 // isSameMember reports whether the node at addr runs as the member that this node is.

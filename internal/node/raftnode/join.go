@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"time"
@@ -13,19 +12,18 @@ import (
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/discovery"
+	"github.com/kith-go/kith/internal/node/listing"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/placement"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/peers"
 )
 
-// joinTimeout is how long a member works on a request to join, at most.
-const joinTimeout = 10 * time.Second
-
 // answerJoin serves a request to join. It blocks until a majority has agreed, or the time is over.
 func (n *Node) answerJoin(ctx context.Context, hello link.Hello, conn net.Conn, question []byte) []byte {
-	ctx, cancel := n.cfg.Late.WithTimeout(ctx, joinTimeout, peerlist.JoinHops)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, listing.JoinTimeout, peerlist.JoinHops)
 	defer cancel()
 
 	var request peerlist.JoinRequest
@@ -53,7 +51,7 @@ func (n *Node) discoveryReport() discovery.Report {
 
 func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {
 	if request.DialBack {
-		reply := n.dialBack(ctx, hello)
+		reply := n.registrar.DialBack(ctx, hello)
 		reply.From = from.Unmap().WithZone("")
 		return reply
 	}
@@ -80,7 +78,13 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, 
 	if err := request.CheckLoopback(n.cfg.Peers(), via, hello.Name, from, to); err != nil {
 		return peerlist.RejectEverywhere(err)
 	}
-	return n.place(ctx, applicant{JoinRequest: request, name: hello.Name, incarnation: hello.Incarnation, from: from, via: via})
+	return n.registrar.Place(ctx, placement.Request{
+		JoinRequest: request,
+		Name:        hello.Name,
+		Incarnation: hello.Incarnation,
+		From:        from,
+		Via:         via,
+	})
 }
 
 // template returns the entry from which a new one gets its ports and, on the same machine, its
@@ -124,12 +128,12 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 // enlist asks a member to add this node to the agreed list, if its own file has got its entry back,
 // or if it has addresses to join and was not removed while it ran.
 func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, err error) {
-	ctx, cancel := n.cfg.Late.WithTimeout(ctx, joinTimeout, late.Question+peerlist.JoinHops)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, listing.JoinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()
 
 	if p := n.cfg.Restored(); p != nil {
 		request := peerlist.JoinRequest{Entry: p, PID: p.PID, Port: p.Port, ControlPort: p.ControlPort, Advertise: p.Host()}
-		if err = n.askToJoin(ctx, via, request); err == nil {
+		if err = n.mover.Join(ctx, via.Name, via.Addr, request); err == nil {
 			return true, nil
 		}
 	}
@@ -145,7 +149,7 @@ func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, e
 			Zone:        n.cfg.Self.Zone,
 			Advertise:   n.cfg.Advertise,
 		}
-		if err = n.askToJoin(ctx, via, request); err == nil {
+		if err = n.mover.Join(ctx, via.Name, via.Addr, request); err == nil {
 			break
 		}
 	}
@@ -162,42 +166,8 @@ func (n *Node) confirmListed(replica *consensus.Replica) {
 			return
 		}
 	}
-	if n.agreedEntry() != nil {
+	list, _ := n.AgreedPeers()
+	if _, err := list.Get(n.cfg.Name); err == nil {
 		n.wasListed.Store(true)
 	}
-}
-
-// agreedEntry returns this node's entry in the agreed list, nil if it has none or does not know.
-func (n *Node) agreedEntry() *peers.Peer {
-	list, _ := n.AgreedPeers()
-	self, _ := list.Get(n.cfg.Name)
-	return self
-}
-
-func (n *Node) askToJoin(ctx context.Context, via bootstrap.Contact, request peerlist.JoinRequest) error {
-	return errorOf(n.request(ctx, link.Call{Name: via.Name, Addr: via.Addr, Purpose: link.Join}, request))
-}
-
-// request sends a request to a member that understands it, and returns the reply.
-func (n *Node) request(ctx context.Context, call link.Call, request peerlist.JoinRequest) (reply peerlist.JoinReply, err error) {
-	conn, id, err := n.link.Dial(ctx, call)
-	if err != nil {
-		return reply, err
-	}
-	defer conn.Close()
-
-	if request.IfListed && id.ClusterID != n.ClusterID() { // its list may have the same names
-		return reply, fmt.Errorf("%s at %s is not a member of this cluster", id.Name, call.Addr)
-	}
-	if err := request.CheckMember(id.Name, id.Feature); err != nil {
-		return reply, err
-	}
-
-	question, _ := json.Marshal(request) // numbers and text
-	answer, err := link.Exchange(ctx, conn, question)
-	if err != nil {
-		return reply, &link.PeerError{Name: call.Name, Addr: call.Addr, Err: err}
-	}
-	err = json.Unmarshal(answer, &reply)
-	return reply, err
 }

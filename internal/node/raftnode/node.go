@@ -20,6 +20,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/listing"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
@@ -100,19 +101,20 @@ type Config struct {
 type Node struct {
 	cfg      Config
 	log      *slog.Logger
-	link     *link.Link // set by Attach
 	notifier consensus.Notifier
 	calls    callGate
-	joins    joinBatch
-	moves    blockedMoves
 	meter    usage.Meter
+
+	// Attach sets these.
+	link      *link.Link
+	registrar *listing.Registrar
+	mover     *listing.Mover
 
 	observerQueue observerQueue
 	firstMet      chan link.Identity // the first member that an observer has met
 
-	leaving      atomic.Bool            // Leave or Retire was called
-	wasListed    atomic.Bool            // a removal from now on is not that of an earlier run
-	unreachable  atomic.Pointer[string] // see AddressProblem
+	leaving      atomic.Bool // Leave or Retire was called
+	wasListed    atomic.Bool // a removal from now on is not that of an earlier run
 	joinWarnings atomic.Pointer[[]string]
 
 	parent  context.Context // ends with the process's node
@@ -220,12 +222,29 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 // Attach sets the link that n uses. A node that is a member already then names its member in handshakes.
 func (n *Node) Attach(l *link.Link) {
 	n.link = l
+	n.registrar = listing.NewRegistrar(n.running, listing.Node{
+		Name:        n.cfg.Name,
+		Incarnation: n.cfg.Incarnation,
+		JoinAddrs:   n.cfg.JoinAddrs,
+		Peers:       n.cfg.Peers,
+		Recorded:    n.cfg.NoOwnList,
+		Alive:       n.cfg.Alive,
+		Cluster:     n,
+		Link:        l,
+		Late:        n.cfg.Late,
+		Log:         n.log,
+	})
+	n.mover = listing.NewMover(n.registrar)
+
 	if id := n.bootstrap.Identity(); id.Record != nil {
 		l.Bind(id.Record.ClusterID, id.RaftID)
 	} else if n.cfg.Observer {
 		l.Bind(n.cfg.Joined, 0)
 	}
 }
+
+// Mover returns the part that maintains this node's address in the list. It is nil before Attach.
+func (n *Node) Mover() *listing.Mover { return n.mover }
 
 // Start begins the bootstrap, or the replica of a node that is a member already, after Attach. It does not block.
 func (n *Node) Start() {

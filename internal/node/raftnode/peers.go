@@ -29,6 +29,21 @@ func (n *Node) AgreedPeers() (list *peers.Peers, revision uint64) {
 	return PeersOf(c), c.GetPeersRevision()
 }
 
+// ReadPeers returns the agreed list after a linearizable read, for which it blocks until ctx ends at the
+// latest. On a node that is not a member it fails at once, with peerlist.ErrNotMember.
+func (n *Node) ReadPeers(ctx context.Context) (*peers.Peers, error) {
+	replica := n.current()
+	if replica == nil {
+		return nil, peerlist.ErrNotMember
+	}
+	if err := replica.Barrier(ctx); err != nil {
+		return nil, err
+	}
+
+	list, _ := n.AgreedPeers()
+	return list, nil
+}
+
 // PeersOf returns the peers list in the replicated state.
 func PeersOf(c *statepb.Cluster) *peers.Peers {
 	list := new(peers.Peers)

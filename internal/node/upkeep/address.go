@@ -17,7 +17,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 	defer wg.Wait()
 
 	if n.Endpoint.MustPublish() {
-		wg.Go(func() { n.Raft.PublishAddress(ctx, n.Endpoint.OwnAddresses()) })
+		wg.Go(func() { n.Raft.Mover().PublishAddress(ctx, n.Endpoint.ConfiguredHost(), n.Endpoint.OwnAddresses()) })
 	}
 
 	doubts := make(chan struct{}, 1)
@@ -29,7 +29,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 		ask := func(ip netip.Addr) endpoint.Reach { return n.askReach(ctx, ip) }
 		moved := func(ip netip.Addr) { n.readvertise(ctx, ip) }
 		if n.Endpoint.IsMovable() {
-			n.Raft.SettleAddress(ctx, n.Endpoint.OwnAddresses(), moved)
+			n.Raft.Mover().SettleAddress(ctx, n.Endpoint.OwnAddresses(), moved)
 		}
 		wg.Go(func() { n.reclaimAddress(ctx) })
 		n.Endpoint.FollowName(ctx, ask, moved)
@@ -39,7 +39,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 	for {
 		select {
 		case <-doubts:
-			n.Raft.CheckAddress(ctx)
+			n.Raft.Mover().CheckAddress(ctx)
 		case <-ctx.Done():
 			return
 		}
@@ -57,12 +57,12 @@ func (n Node) reclaimAddress(ctx context.Context) {
 		if n.Endpoint.IsMovable() {
 			host = n.Link.Addr().Addr().String()
 		}
-		n.Raft.ReclaimAddress(ctx, host)
+		n.Raft.Mover().ReclaimAddress(ctx, host)
 	}
 }
 
 func (n Node) askReach(ctx context.Context, ip netip.Addr) endpoint.Reach {
-	switch reached, err := n.Raft.TryAddress(ctx, ip); {
+	switch reached, err := n.Raft.Mover().TryAddress(ctx, ip); {
 	case err != nil:
 		return endpoint.ReachUnknown
 	case reached:

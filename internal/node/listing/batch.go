@@ -1,13 +1,15 @@
-package raftnode
+package listing
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/placement"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
@@ -17,10 +19,12 @@ import (
 // node a write to its disk.
 const batchPause = 250 * time.Millisecond
 
-// joinBatch collects the requests to join that arrive while this member writes the list, so that
-// one write adds them all. The caller that finds no write in progress makes the next one. The zero
-// value is ready to use.
-type joinBatch struct {
+// batcher collects the requests to join that arrive while this member writes the list, so that
+// one write adds them all. The caller that finds no write in progress makes the next one.
+type batcher struct {
+	node    Node
+	running context.Context // ends with the node
+
 	mu      sync.Mutex // guards the fields below
 	waiting []*pendingJoin
 	writing bool
@@ -29,24 +33,16 @@ type joinBatch struct {
 
 // pendingJoin is a request that waits for its batch.
 type pendingJoin struct {
-	applicant
-	// partners move in the same edit, to free the address that this node asks for.
-	partners []applicant
-	// vacates names an entry that gives up that address in the same edit.
-	vacates string
-	// patient means that the node waits if another entry has that address.
-	patient bool
+	placement.Decision
 
 	// turn receives true if this request has to write the next batch, and false when reply is set.
 	turn  chan bool
 	reply peerlist.JoinReply
 }
 
-// addToList adds a node to the agreed list, or updates its entry. It blocks for two writes at most,
-// each of which ends after joinTimeout or with this node.
-func (n *Node) addToList(p *pendingJoin) peerlist.JoinReply {
-	b := &n.joins
-	p.turn = make(chan bool, 1)
+// apply carries out a decision. It blocks for the write in progress, and for its own.
+func (b *batcher) apply(d placement.Decision) peerlist.JoinReply {
+	p := &pendingJoin{Decision: d, turn: make(chan bool, 1)}
 
 	b.mu.Lock()
 	b.waiting = append(b.waiting, p)
@@ -62,7 +58,7 @@ func (n *Node) addToList(p *pendingJoin) peerlist.JoinReply {
 	pause := batchPause - time.Since(b.last)
 	b.mu.Unlock()
 	if pause > 0 {
-		wakeup.Sleep(n.running, pause)
+		wakeup.Sleep(b.running, pause)
 	}
 
 	b.mu.Lock()
@@ -70,7 +66,7 @@ func (n *Node) addToList(p *pendingJoin) peerlist.JoinReply {
 	b.waiting = nil
 	b.mu.Unlock()
 
-	changed := n.writeBatch(batch)
+	changed := b.write(batch)
 	for _, other := range batch {
 		other.turn <- false
 	}
@@ -86,19 +82,19 @@ func (n *Node) addToList(p *pendingJoin) peerlist.JoinReply {
 	return p.reply
 }
 
-// writeBatch applies the requests to the agreed list in one write, and sets their replies. A request
+// write applies the requests to the agreed list in one write, and sets their replies. A request
 // that is invalid does not affect the others.
-func (n *Node) writeBatch(batch []*pendingJoin) (changed bool) {
-	ctx, cancel := n.cfg.Late.WithTimeout(n.running, joinTimeout, 2*late.Commit)
+func (b *batcher) write(batch []*pendingJoin) (changed bool) {
+	ctx, cancel := b.node.Late.WithTimeout(b.running, JoinTimeout, 2*late.Commit)
 	defer cancel()
 
-	var edits []*pendingJoin
-	list, err := n.EditPeers(ctx, func(list *peers.Peers) (*peers.Peers, error) {
+	var edits []placement.Request
+	list, err := b.node.Cluster.EditPeers(ctx, func(list *peers.Peers) (*peers.Peers, error) {
 		edits = nil
 		for _, p := range batch {
 			var next *peers.Peers
-			if next, p.reply = p.apply(list); next != list {
-				list, edits = next, append(edits, p)
+			if next, p.reply = p.Apply(list); next != list {
+				list, edits = next, append(edits, p.Request)
 			}
 		}
 		return list, nil
@@ -117,8 +113,9 @@ func (n *Node) writeBatch(batch []*pendingJoin) (changed bool) {
 		return false
 	}
 
-	for _, p := range edits {
-		n.log.Info("added a node to the peers list, at its own request", "name", cmp.Or(p.Rename, p.name), "addr", cmp.Or(p.Advertise, p.from.String()))
+	for _, r := range edits {
+		b.node.Log.Info("added a node to the peers list, at its own request",
+			"name", cmp.Or(r.Rename, r.Name), "addr", cmp.Or(r.Advertise, r.From.String()))
 	}
 	return len(edits) > 0
 }

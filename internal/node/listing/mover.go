@@ -1,0 +1,246 @@
+package listing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/placement"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+)
+
+// maxAddresses bounds the addresses of this node that a member tries, and the peers that it probes,
+// in one attempt.
+const maxAddresses = 8
+
+var (
+	errNoMember = errors.New("no other member answers at its listed address or at an address to join")
+	// errUnconfirmed means that the node has nothing to ask for, and does not know the present list yet.
+	errUnconfirmed = errors.New("the peers list may be outdated")
+)
+
+// Mover keeps this node's entry at an address where members reach it. It asks them to edit the list,
+// because the voters may not reach the node until then. It is safe for concurrent use.
+type Mover struct {
+	node      Node
+	registrar *Registrar // this node's own
+
+	unreachable atomic.Pointer[string] // see AddressProblem
+}
+
+// NewMover returns the Mover of the node that r belongs to.
+func NewMover(r *Registrar) *Mover { return &Mover{node: r.node, registrar: r} }
+
+// PublishAddress blocks until the agreed list has host in this node's entry, or ctx ends.
+// own are the addresses of its machine.
+func (m *Mover) PublishAddress(ctx context.Context, host string, own []netip.Addr) {
+	fits := func(self *peers.Peer) bool { return !peerlist.Contradicts(self, host) }
+
+	m.retryMove(ctx, func() error {
+		if self, err := m.node.Peers().Get(m.node.Name); err == nil && !fits(self) {
+			return m.publish(ctx, host, own)
+		}
+		return m.confirmEntry(ctx, fits)
+	})
+}
+
+// SettleAddress blocks until the agreed list has this node at a right IP address, or ctx ends. That is
+// one of own, the addresses of its machine in the order in which to try them, or one at which a member
+// reaches it. It calls moved when the node must advertise another address.
+func (m *Mover) SettleAddress(ctx context.Context, own []netip.Addr, moved func(netip.Addr)) {
+	var listed, right netip.Addr // right is the result of the search for listed
+
+	m.retryMove(ctx, func() (err error) {
+		now := m.listedIP()
+		if !now.IsValid() { // it was removed, or has a host name
+			return m.confirmEntry(ctx, func(self *peers.Peer) bool { return !ipOf(self).IsValid() })
+		}
+		if now != right && (now != listed || !right.IsValid()) {
+			if right, err = m.findAddress(ctx, now, own); err != nil {
+				return err
+			}
+		}
+
+		if listed = now; right != m.node.Link.Addr().Addr() {
+			moved(right)
+		}
+		if right != listed {
+			if err := m.publish(ctx, right.String(), own); err != nil {
+				return err
+			}
+		}
+		return m.confirmEntry(ctx, func(self *peers.Peer) bool { return ipOf(self) == right })
+	})
+}
+
+// ReclaimAddress asks for host in place of a placeholder. It blocks until this node's entry has an address,
+// or until ctx ends.
+func (m *Mover) ReclaimAddress(ctx context.Context, host string) {
+	m.retryMove(ctx, func() error {
+		list, _ := m.node.Cluster.AgreedPeers()
+		if self, _ := list.Get(m.node.Name); !peerlist.HasVacated(self) {
+			return nil
+		}
+		return m.publish(ctx, host, nil)
+	})
+}
+
+// retryMove calls attempt until it succeeds or ctx ends, and logs failures that last.
+func (m *Mover) retryMove(ctx context.Context, attempt func() error) {
+	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 3 * time.Second}
+	for warnAt := time.Now().Add(2 * JoinTimeout); ; {
+		err := attempt()
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+
+		if time.Now().After(warnAt) && !errors.Is(err, errUnconfirmed) {
+			warnAt = time.Now().Add(time.Minute)
+			m.node.Log.Warn("cannot change this node's address in the peers list yet", "addr", m.node.Link.Addr(), "error", err)
+		}
+		if !backoff.Sleep(ctx) {
+			return
+		}
+	}
+}
+
+// listedIP returns this node's IP address in the current list, zero if it has none.
+func (m *Mover) listedIP() netip.Addr {
+	self, err := m.node.Peers().Get(m.node.Name)
+	if err != nil {
+		return netip.Addr{}
+	}
+	return ipOf(self)
+}
+
+func ipOf(p *peers.Peer) netip.Addr {
+	ip, _ := netip.ParseAddr(p.Host())
+	return ip.Unmap()
+}
+
+// confirmEntry returns nil if this node's entry in the agreed list fits, after a linearizable read.
+func (m *Mover) confirmEntry(ctx context.Context, fits func(*peers.Peer) bool) error {
+	ctx, cancel := m.node.Late.WithTimeout(ctx, JoinTimeout, late.Commit)
+	defer cancel()
+
+	list, err := m.node.Cluster.ReadPeers(ctx)
+	if err != nil {
+		return errUnconfirmed
+	}
+	if self, err := list.Get(m.node.Name); err != nil || !fits(self) {
+		return errUnconfirmed
+	}
+	return nil
+}
+
+// findAddress returns the IP address for this node's entry. The listed one stays while the machine
+// has it or a member reaches the node there, as behind NAT.
+func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.Addr) (netip.Addr, error) {
+	if slices.Contains(own, listed) {
+		return listed, nil
+	}
+	if len(m.node.others()) == 0 {
+		return m.findAddressAlone(ctx, listed, own)
+	}
+
+	call, err := m.node.anyMember(ctx)
+	if err != nil {
+		if m.registrar.isInTheWay() { // the node that could dial back cannot start before this one has moved
+			return m.findAddressAlone(ctx, listed, own)
+		}
+		return netip.Addr{}, err
+	}
+
+	var tried []netip.Addr
+	next := slices.DeleteFunc(append([]netip.Addr{listed}, own...), peerlist.IsPlaceholder)
+	for len(next) > 0 && len(tried) < maxAddresses {
+		call.Advertise = next[0]
+		reply, err := m.node.askMember(ctx, call, peerlist.JoinRequest{DialBack: true})
+		if err != nil {
+			return netip.Addr{}, err
+		}
+		if reply.Error == "" {
+			return call.Advertise, nil
+		}
+
+		// A join would list the source of the connection, so that comes next.
+		tried = append(tried, call.Advertise)
+		next = slices.DeleteFunc(slices.Insert(next, 0, reply.From), func(ip netip.Addr) bool {
+			return !ip.IsGlobalUnicast() || slices.Contains(tried, ip)
+		})
+	}
+	return netip.Addr{}, fmt.Errorf("%s reaches this node at none of %v: set Config.Advertise (kith agent --advertise)", call.Name, tried)
+}
+
+// findAddressAlone is findAddress without another member. The node moves to an address of its machine to
+// which the addresses to join lead, unless it reaches itself at the listed one.
+func (m *Mover) findAddressAlone(ctx context.Context, listed netip.Addr, own []netip.Addr) (netip.Addr, error) {
+	other, _ := m.node.Link.Identify(ctx, netip.AddrPortFrom(listed, m.node.Link.Addr().Port()).String())
+	if other.Incarnation == m.node.Incarnation {
+		return listed, nil
+	}
+
+	for _, addr := range m.node.JoinAddrs {
+		records, _ := link.Records(ctx, m.node.Link.Network(), addr)
+		for _, ip := range own {
+			if ip.IsGlobalUnicast() && slices.Contains(records, netip.AddrPortFrom(ip, m.node.Link.Addr().Port()).String()) {
+				return ip, nil
+			}
+		}
+	}
+	return netip.Addr{}, errUnconfirmed // the next node that joins can be asked
+}
+
+// publish asks once for host in this node's entry. The requests of a swap must meet at one member.
+// So it asks the leader, and then another member: an empty node asks only at its addresses to join.
+func (m *Mover) publish(ctx context.Context, host string, own []netip.Addr) error {
+	request := peerlist.JoinRequest{Advertise: host, Addresses: own, IfListed: true}
+	alone, leader := len(m.node.others()) == 0, m.node.Cluster.Status().Leader
+	if leader == m.node.Name && (&peers.Peer{Domain: host}).IsLoopback() {
+		leader = "" // only another member can tell whether the two share a machine
+	}
+
+	var first error
+	if alone || leader == m.node.Name {
+		local := placement.Request{JoinRequest: request, Name: m.node.Name, Incarnation: m.node.Incarnation}
+		first = errorOf(m.registrar.Place(ctx, local), nil)
+		if first == nil || alone {
+			return first
+		}
+	} else if p, err := m.node.Peers().Get(leader); err == nil {
+		if first = errorOf(m.node.askPeer(ctx, p, request)); first == nil {
+			return nil
+		}
+	}
+
+	call, err := m.node.anyMember(ctx)
+	if err != nil {
+		return errors.Join(first, err)
+	}
+	return errorOf(m.node.askMember(ctx, call, request))
+}
+
+// Join asks the member with this name and address to list this node. It blocks until the member has
+// answered, or ctx ends. A rejection is an error.
+func (m *Mover) Join(ctx context.Context, name, addr string, request peerlist.JoinRequest) error {
+	return errorOf(m.node.request(ctx, link.Call{Name: name, Addr: addr, Purpose: link.Join}, request))
+}
+
+// CheckHolder returns a *membership.NameTakenError if another run of this node answers at its entry
+// self. It blocks for less than a second, unless nodes are late.
+func (m *Mover) CheckHolder(ctx context.Context, self *peers.Peer) error {
+	if !m.node.runs(ctx, placement.Probe{Name: self.Name, Addr: self.ControlEndpoint(), Except: m.node.Incarnation}) {
+		return nil
+	}
+	holder := netip.AddrPortFrom(ipOf(self), self.Control())
+	return &membership.NameTakenError{Name: m.node.Name, Addr: m.node.Link.Addr(), Holder: holder}
+}

@@ -1,0 +1,88 @@
+package listing
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/placement"
+)
+
+// Registrar serves the requests for an entry. It is safe for concurrent use.
+type Registrar struct {
+	node    Node
+	batches batcher
+
+	mu      sync.Mutex // guards waiting
+	waiting placement.Waiting
+}
+
+// NewRegistrar returns a Registrar whose writes fail once running has ended.
+func NewRegistrar(running context.Context, node Node) *Registrar {
+	return &Registrar{node: node, batches: batcher{node: node, running: running}}
+}
+
+// Place adds a node to the agreed list, or updates its entry. It blocks for the probes, which end with
+// ctx, and for two writes at most, each of which ends after JoinTimeout.
+func (r *Registrar) Place(ctx context.Context, request placement.Request) peerlist.JoinReply {
+	facts := placement.Facts{List: r.node.Peers(), Recorded: r.node.Recorded}
+	d := r.decide(request, facts)
+	for d.Probe != nil {
+		facts.Probed = append(facts.Probed, placement.Result{Probe: *d.Probe, Runs: r.node.runs(ctx, *d.Probe)})
+		d = r.decide(request, facts)
+	}
+
+	if d.Verdict == placement.Clone { // there is nothing to write
+		_, reply := d.Apply(facts.List)
+		return reply
+	}
+
+	reply := r.batches.apply(d)
+	reply.Advice = d.Advice
+	return reply
+}
+
+// decide adds the facts that can change during a probe. It decides and records in one step, so that
+// of two nodes that swap at the same moment, one finds the request of the other.
+func (r *Registrar) decide(request placement.Request, facts placement.Facts) placement.Decision {
+	for _, m := range r.node.Cluster.Status().Members {
+		facts.Members = append(facts.Members, m.Name)
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	now := time.Now()
+	facts.Waiting = r.waiting.Requests(now)
+	d := placement.Decide(request, facts)
+	r.waiting.Record(d, now)
+	return d
+}
+
+// isInTheWay reports whether another node waits for this node's listed address.
+func (r *Registrar) isInTheWay() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.waiting.For(r.node.Name, time.Now())
+}
+
+// DialBack tries the control address that the caller advertises. Later in the reply means that
+// nothing has answered there. The probe is anonymous, because the address may be another cluster's.
+// It blocks as link.Link.Dial does.
+func (r *Registrar) DialBack(ctx context.Context, hello link.Hello) peerlist.JoinReply {
+	other, err := r.node.Link.Identify(ctx, hello.Addr.String())
+	switch {
+	case other.Name == hello.Name && other.Incarnation == hello.Incarnation:
+		return peerlist.JoinReply{}
+	case other.Name != "":
+		return peerlist.Reject(false, "another node, called %s, runs there", other.Name)
+	}
+
+	_, refused := errors.AsType[*link.Refusal](err)
+	cause, _ := link.DescribeDialError(err)
+	certain := refused || link.FailureOf(err) != link.FailureSilent && link.FailureOf(err) != link.FailureOther
+	return peerlist.Reject(!certain, "%s", cause)
+}
