@@ -67,7 +67,8 @@ type Config struct {
 	// If enough new nodes find only each other, they form a second cluster. So prefer fixed names
 	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.
 	// Observers do not count; one that Join leads to needs Expect and JoinPort, so that it answers.
-	// Expect has no effect on a member, or on a node with a peers file or a list server.
+	// Expect has no effect on a member, or on a node with a peers file or a list server, except as
+	// WritePeers describes.
 	Expect int
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
 	// the ports of the member that it asks or, on the same machine, the next free ones of the list.
@@ -108,6 +109,10 @@ type Config struct {
 	// cluster. A node that joins creates the file if PeersPath is set. It has no effect with Peers,
 	// or if a server provides the list. Do not use it where something else restores the file, such
 	// as configuration management: that would undo every change.
+	//
+	// With Expect, the file only records addresses: a node that starts at another IP address changes
+	// its entry, as it does without a file. An address that you have edited stays, until the machine
+	// has had it and moves again.
 	WritePeers bool
 	// ForgetAfter is how long a peer may be gone before the leader removes it from the list of the
 	// whole cluster, for clusters whose machines come and go. Voters are never removed. 0 means

@@ -264,7 +264,7 @@ func (n *Node) raftConfig(lists startlist.Lists, self *endpoint.Config) raftnode
 		Restored:         func() *peers.Peer { return n.edits.Restored() },
 		JoinAddrs:        n.cfg.joinAddrs(),
 		Advertise:        self.JoinHost(),
-		NoOwnList:        self.NoOwnList || n.cfg.Expect > 0 && n.cfg.WritePeers && lists.Edits.Syncer == nil,
+		Recorded:         self.Origin.Recorded(),
 		Observer:         n.cfg.Observer,
 		MessagePort:      func() uint16 { return n.messages.Port() },
 		BootstrapVoters:  n.cfg.BootstrapVoters,

@@ -28,6 +28,8 @@ type statefulSet struct {
 	disks   map[int]*memdisk.Disk
 	subnet  byte
 
+	configure func(*kith.Config) // completes config for each replica; may be nil
+
 	mu  sync.Mutex // guards log
 	log strings.Builder
 }
@@ -85,6 +87,9 @@ func (s *statefulSet) start(i int, edits ...func(*kith.Config)) startingReplica 
 	cfg.Name, cfg.Network = fmt.Sprint("app-", i), s.network.Host(s.addr(i))
 	cfg.Simulation = kith.NewSimulation(host.Simulate(s.disks[i].Mount(), s.addr(i)))
 	cfg.Logger = slog.New(slog.NewTextHandler(s, nil)).With("node", cfg.Name)
+	if s.configure != nil {
+		s.configure(&cfg)
+	}
 	for _, edit := range edits {
 		edit(&cfg)
 	}

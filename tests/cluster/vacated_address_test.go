@@ -1,7 +1,10 @@
 package cluster_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +15,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/sim"
+	"github.com/kith-go/kith/transport"
 )
 
 // onlyJoins lets a node with Expect start on a machine on which another has the port of the seeds.
@@ -141,6 +145,38 @@ func TestNewMachineAsksObserver(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		if problems := fmt.Sprint(nodes[0].Status().Problems); !strings.Contains(problems, "a new node has taken its address") {
 			t.Errorf("the problems are %s", problems)
+		}
+	})
+}
+
+// placeholderWatch fails the test if its node dials the first placeholder.
+type placeholderWatch struct {
+	kith.Network
+	t *testing.T
+}
+
+func (w placeholderWatch) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if strings.HasPrefix(address, "0.0.0.1:") {
+		w.t.Errorf("a node has dialled %s", address)
+	}
+	return w.Network.Dial(ctx, address)
+}
+
+func TestPlaceholderIsNotDialled(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		watch := func(c *kith.Config) { c.Network = placeholderWatch{c.Network, t} }
+		s.publishHosts(0, 1, 2)
+		nodes := s.oneCluster(s.start(0, watch), s.start(1, watch), s.start(2))
+		nodes[2].Close()
+		s.oneCluster(s.start(3, s.at(3, 2), watch), s.start(7, observeAtSeedPort, watch))
+		time.Sleep(20 * time.Second)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		nodes[0].Checkup(ctx)
+		if _, err := nodes[0].Request(ctx, "app-2", transport.SubjectPing, nil); !errors.Is(err, transport.ErrUnreachable) {
+			t.Errorf("a request: %v", err)
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/placeholder"
 	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -302,7 +303,11 @@ func addrPort(a net.Addr) (netip.AddrPort, error) {
 }
 
 // WritePacket sends one datagram. It does not block for long: a full socket buffer is an error, and the datagram lost.
+// One for a placeholder is lost without an error.
 func (l *Link) WritePacket(b []byte, to netip.AddrPort) error {
+	if placeholder.Is(to.Addr()) { // a node that has started with one advertises it
+		return nil
+	}
 	_, err := l.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
 	return err
 }

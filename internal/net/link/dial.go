@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/placeholder"
 )
 
 // Call describes a dial.
@@ -89,6 +90,10 @@ var ErrStalled = fmt.Errorf("no answer: %w", errSlowHandshake)
 // connect opens a TCP connection, which needs nothing of the other program. Its deadline is fixed, so
 // that the dialler can divide the time among the addresses of a name.
 func (l *Link) connect(ctx context.Context, addr string) (net.Conn, error) {
+	if err := placeholder.Check(addr); err != nil {
+		return nil, err
+	}
+
 	deadline := time.Now().Add(handshakeTimeout + late.RoundTrip*l.cfg.Late.Notice())
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()

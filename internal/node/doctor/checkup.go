@@ -53,6 +53,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 
 	f.Probes, f.Peers, f.DiskFree, f.Unmet = found, peers, diskFree, m.Conditions.failures()
 	f.Join, f.List.Own = m.Raft.JoinWarnings(), m.bootstrapNames()
+	f.RemovalWitness = m.Raft.RemovalWitness()
 	f.Load.Usage = m.heaviestUsers(f.Status.Name, f.Load)
 	f.OpenFiles, f.MaxFiles = host.Descriptors()
 	if !m.Host.Simulated {

@@ -31,6 +31,7 @@ func (m *Monitor) facts() *health.Node {
 	f.Load, f.LastingDelay = m.load.get(), m.delay.lasting(m.Late.Delay())
 	f.Stragglers, f.Join = m.Stragglers.Overdue(), m.Raft.JoinWarnings()
 	f.UnreachableHolders = m.forwarding.unreachable()
+	f.RemovalWitness = m.Raft.RemovalWitness()
 	f.Unmet = m.Conditions.failures()
 	if jobs := m.jobs.Load(); jobs != nil {
 		f.Jobs = *jobs

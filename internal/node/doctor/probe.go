@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/placeholder"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/kithtype"
@@ -222,6 +223,9 @@ func (n prober) tryHandshake(ctx context.Context, name, addr string) Port {
 	var running sync.WaitGroup
 	running.Go(func() {
 		connection = try(ctx, addr, timeout, func(ctx context.Context) error {
+			if err := placeholder.Check(addr); err != nil {
+				return err
+			}
 			conn, err := n.Network.Dial(ctx, addr)
 			if err == nil {
 				conn.Close()

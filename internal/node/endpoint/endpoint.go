@@ -42,7 +42,8 @@ type Config struct {
 	Advertise string      // the host alone
 	Self      *peers.Peer // the node's entry in the list
 	OwnsEntry bool        // the node has joined, so it may change the address in its entry
-	NoOwnList bool        // its list comes from a member or the expected nodes
+	Origin    Origin      // of the addresses in its list
+	Edited    bool        // the host of Self has been edited since the last run
 	KeepPort  bool        // see peerlist.JoinRequest
 	Observer  *peers.Peer // the entry that an observer runs with, which is in no list; set by Observe
 	Joined    string      // the ID of the cluster that has accepted this node; set by Join and Observe
@@ -71,6 +72,7 @@ type Endpoint struct {
 	guessed     bool         // the name resolves to loopback, so Advertise is a guess; see FollowMachine
 	records     []netip.Addr // those of the name at the start that the machine has
 	stale       netip.Addr   // of an earlier run, to which the name has resolved; see Recall
+	former      []netip.Addr // see Recall
 }
 
 // Find determines the endpoint from the list. It waits for DNS, three seconds at most.
@@ -212,7 +214,8 @@ func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
 		}
 		return fmt.Sprintf("%s is now named %s in the peers list", e.Self.Name, list.Peers[i].Name) + remedy
 	}
-	if e.FormerHost != "" && peerlist.HasHost(now, e.FormerHost) || e.IsMovable() && now.IPAddr != "" { // this node is changing that
+	follows := e.IsMovable() && now.IPAddr != "" && !e.IsEdited(ipOf(now))
+	if follows || e.FormerHost != "" && peerlist.HasHost(now, e.FormerHost) { // this node is changing that
 		now = now.Clone()
 		peerlist.SetHost(now, e.Self.Host())
 	}

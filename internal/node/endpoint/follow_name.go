@@ -37,6 +37,8 @@ const (
 // Recall corrects Advertise with the addresses that this node's machine had in earlier runs, the
 // latest first. It must be called before the node listens.
 func (e *Endpoint) Recall(former []netip.Addr) {
+	e.former = former
+
 	switch {
 	case e.MayHaveMoved() && slices.Contains(former, e.Advertise): // behind NAT, it was never the machine's
 		e.Advertise = closestAddress(e.cfg.Host.Addresses, e.Advertise, e.Advertise)

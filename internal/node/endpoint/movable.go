@@ -12,7 +12,7 @@ import (
 // or setting of the node states it.
 func (e *Endpoint) IsMovable() bool {
 	ip := e.listedIP()
-	return e.placesItself() && e.cfg.Advertise == "" && ip.IsValid() && !ip.IsLoopback()
+	return e.placesItself() && e.cfg.Advertise == "" && ip.IsValid() && !ip.IsLoopback() && !e.IsEdited(ip)
 }
 
 // MustPublish reports whether the node must make sure that its entry has Config.Advertise. A list
@@ -25,7 +25,7 @@ func (e *Endpoint) MustPublish() bool {
 func (e *Endpoint) ConfiguredHost() string { return e.cfg.Advertise }
 
 // placesItself reports whether the node has an entry that no list of its own states.
-func (e *Endpoint) placesItself() bool { return e.cfg.NoOwnList && e.cfg.Observer == nil }
+func (e *Endpoint) placesItself() bool { return e.cfg.Origin.Recorded() && e.cfg.Observer == nil }
 
 // MayHaveMoved reports whether the node is movable, its machine lacks the address of its entry, and
 // no member has confirmed that entry at this start. It may also be behind NAT, or a clone.
@@ -54,7 +54,9 @@ func (e *Endpoint) EntryAt(ip netip.Addr, list *peers.Peers) *peers.Peer {
 	return self
 }
 
-func (e *Endpoint) listedIP() netip.Addr {
-	ip, _ := netip.ParseAddr(e.Self.IPAddr)
+func (e *Endpoint) listedIP() netip.Addr { return ipOf(e.Self) }
+
+func ipOf(p *peers.Peer) netip.Addr {
+	ip, _ := netip.ParseAddr(p.IPAddr)
 	return ip.Unmap()
 }

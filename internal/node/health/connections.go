@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/net/placeholder"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
@@ -258,7 +258,7 @@ func (d *diagnosis) down(all []view) {
 	ifGone := d.ifGone(v)
 	listed, _ := netip.ParseAddrPort(v.Control.Address)
 	switch {
-	case peerlist.IsPlaceholder(listed.Addr()):
+	case placeholder.Is(listed.Addr()):
 		d.add(peerMissing, v.Name, "%s does not answer, and a new node has taken its address", v.Name).
 			remedy("; start it at another one; %s", ifGone)
 	case v.Control.Failure == "key":

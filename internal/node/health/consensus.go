@@ -13,6 +13,8 @@ var (
 	clusterIncomplete = kind{"cluster-incomplete", problem, aboutNodes, unhealthy | unready}
 	// The node takes no part in consensus: it was removed, or its state is lost.
 	nodeOut = kind{"node-out", problem, aboutNodes, unhealthy | unready}
+	// The node was removed, and knows none of the present members. It needs `kith reset`.
+	nodeRemoved = kind{"node-removed", problem, aboutNodes, unhealthy | unready}
 	// The node waits for space to write its log.
 	diskFull = kind{"disk-full", problem, aboutNodes, unhealthy | unready | impairs}
 	// A write to the disk hangs, or the process is overloaded or stuck.
@@ -69,6 +71,10 @@ func (d *diagnosis) consensus(n *Node) {
 		return
 	}
 
+	if n.RemovalWitness != "" {
+		d.add(nodeRemoved, self, "this node was removed, and its cluster continues with other members, such as %s", n.RemovalWitness).
+			remedy("; %s", resetAdvice(n.Status))
+	}
 	d.progress(n)
 }
 

@@ -46,7 +46,8 @@ type Node struct {
 
 	UnreachableHolders []UnreachableHolder
 
-	Join []string // sentences about the addresses to join
+	Join           []string // sentences about the addresses to join
+	RemovalWitness string   // a member that the node's state does not know, and that refuses it as removed
 
 	Probes Probes
 }

@@ -167,7 +167,13 @@ func (d *diagnosis) lacksQuorum() bool {
 }
 
 // majorityAdvice returns the remedy for a majority that does not return.
-func (d *diagnosis) majorityAdvice() string { return recoverAdvice(d.majorityStopped()) }
+func (d *diagnosis) majorityAdvice() string {
+	best := d.bestInformed().Status
+	if slices.ContainsFunc(best.Findings, func(f kithtype.Finding) bool { return f.Code == nodeRemoved.code }) {
+		return resetAdvice(best)
+	}
+	return recoverAdvice(d.majorityStopped())
+}
 
 // majorityStopped reports whether so many voters have certainly stopped, or lost their state, that
 // the others are no majority. If no node knows the voters, all peers count.

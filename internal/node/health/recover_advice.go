@@ -2,7 +2,11 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
 )
 
 // recoverAdvice returns the remedy for a majority that does not return. kith recover discards
@@ -16,9 +20,19 @@ func recoverAdvice(stopped bool) string {
 		`follow "The majority is lost" in docs/operations.md`
 }
 
+// resetAdvice replaces recoverAdvice for a removed node, whose cluster exists without the voters that
+// it waits for.
+func resetAdvice(s kithtype.Status) string {
+	return fmt.Sprintf("to add %s again, stop it, run `kith reset --dir %s`, and start it", s.Name, phrase.Word(s.Dir))
+}
+
 // majorityAdvice returns the remedy for a majority that does not return. If the node knows no
 // voters, because it has no state, all listed peers count.
 func (n *Node) majorityAdvice() string {
+	if n.RemovalWitness != "" {
+		return resetAdvice(n.Status)
+	}
+
 	voters, stopped := Voters(n.Consensus), 0
 	for _, m := range n.Missing {
 		if m.Stopped && (len(voters) == 0 || slices.Contains(voters, m.Name)) {

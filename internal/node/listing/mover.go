@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/placeholder"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/placement"
 	"github.com/kith-go/kith/internal/retry"
@@ -55,14 +56,15 @@ func (m *Mover) PublishAddress(ctx context.Context, host string, own []netip.Add
 
 // SettleAddress blocks until the agreed list has this node at a right IP address, or ctx ends. That is
 // one of own, the addresses of its machine in the order in which to try them, or one at which a member
-// reaches it. It calls moved when the node must advertise another address.
-func (m *Mover) SettleAddress(ctx context.Context, own []netip.Addr, moved func(netip.Addr)) {
+// reaches it, or one that a person has edited. It calls moved when the node must advertise another
+// address.
+func (m *Mover) SettleAddress(ctx context.Context, own []netip.Addr, edited func(netip.Addr) bool, moved func(netip.Addr)) {
 	var listed, right netip.Addr // right is the result of the search for listed
 
 	m.retryMove(ctx, func() (err error) {
 		now := m.listedIP()
-		if !now.IsValid() { // it was removed, or has a host name
-			return m.confirmEntry(ctx, func(self *peers.Peer) bool { return !ipOf(self).IsValid() })
+		if !now.IsValid() || now != right && edited(now) { // it was removed, has a host name, or must stay
+			return m.confirmEntry(ctx, func(self *peers.Peer) bool { return ipOf(self) == now })
 		}
 		if now != right && (now != listed || !right.IsValid()) {
 			if right, err = m.findAddress(ctx, now, own); err != nil {
@@ -161,7 +163,7 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 	}
 
 	var tried []netip.Addr
-	next := slices.DeleteFunc(append([]netip.Addr{listed}, own...), peerlist.IsPlaceholder)
+	next := slices.DeleteFunc(append([]netip.Addr{listed}, own...), placeholder.Is)
 	for len(next) > 0 && len(tried) < maxAddresses {
 		call.Advertise = next[0]
 		reply, err := m.node.askMember(ctx, call, peerlist.JoinRequest{DialBack: true})

@@ -4,23 +4,15 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/kith-go/kith/internal/net/placeholder"
 	"github.com/kith-go/kith/peers"
 )
-
-// nowhere returns addresses of the same family that no machine has (RFC 1122, RFC 6666). So a node whose
-// entry has one finds that it has moved, also with a release that does not know them.
-func nowhere(like netip.Addr) netip.Prefix {
-	if like.Unmap().Is6() {
-		return netip.MustParsePrefix("100::/112")
-	}
-	return netip.MustParsePrefix("0.0.0.0/16")
-}
 
 // Vacate returns a copy of the entry p that has given up its address. Every entry needs one, so it gets
 // a placeholder that the list does not have yet.
 func Vacate(list *peers.Peers, p *peers.Peer) *peers.Peer {
 	former, _ := netip.ParseAddr(p.Host()) // a host name counts as IPv4
-	ip := nowhere(former).Addr().Next()
+	ip := placeholder.First(former)
 	for slices.ContainsFunc(list.Peers, func(other *peers.Peer) bool { return HasHost(other, ip.String()) }) {
 		ip = ip.Next()
 	}
@@ -30,13 +22,10 @@ func Vacate(list *peers.Peers, p *peers.Peer) *peers.Peer {
 	return p
 }
 
-// IsPlaceholder reports whether [Vacate] can choose this address.
-func IsPlaceholder(ip netip.Addr) bool { return nowhere(ip).Contains(ip) }
-
 // HasVacated reports whether the entry has a placeholder as its address. p may be nil.
 func HasVacated(p *peers.Peer) bool {
 	ip, _ := netip.ParseAddr(p.Host())
-	return IsPlaceholder(ip)
+	return placeholder.Is(ip)
 }
 
 // hasOnlyVacated reports whether the entry with this name differs between the lists only by a placeholder.

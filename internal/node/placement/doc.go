@@ -1,6 +1,8 @@
 // Package placement decides which node gets which address in the peers list (S23). A member calls
 // [Decide] for each request to join or to move. The result is a verdict, or a probe that must come first.
 //
+// An address is a host and a port. A placeholder, such as 0.0.0.1 or 100::1, stands for none.
+//
 // A node is new unless the list has its name. It asks for its present host, and for the port that it
 // states, else that of its entry, else that of the member. Its port is open if it states none, does not
 // run yet, and is new or listed at a placeholder. An open port skips the ports of other entries on that
@@ -9,7 +11,7 @@
 // The occupant is another entry with the resulting address. The first row that applies is the verdict:
 //
 //	if                                                      verdict   the node
-//	the node has that address, or was removed while it ran  Stay      keeps what it has
+//	the node has that address, or was removed while it ran  Stay      gets no new address
 //	another process runs at its own entry (probe)           Clone     is refused
 //	there is no occupant                                    List      gets the address
 //	the node is new, and lacks KeepPort                     Refuse    is refused
@@ -39,7 +41,8 @@
 //
 // The list can change between the verdict and the edit. If the address is free by then, the node gets it.
 // If another entry has taken it after List, a new node without KeepPort skips to the next port or, if it
-// states its port, is refused. Other nodes are told to ask again.
+// states its port, is refused. Other nodes are told to ask again. Only an occupant that was probed gets
+// a placeholder, and a swap leaves out the nodes that were removed.
 //
 // The scripts in testdata are the specification. Nothing here blocks, reads a clock, or is safe for
 // concurrent use.

@@ -78,7 +78,7 @@ func (n *Node) recordHistory() {
 // the nodes of gossip and of the last agreed list.
 func (n *Node) contacts(ctx context.Context) (members []bootstrap.Contact, empty []bootstrap.Entry) {
 	if n.cfg.Joined == "" || n.served { // else a member has just sent the list
-		for _, id := range n.probeJoinAddrs(ctx) {
+		for _, id := range n.probe(ctx, n.cfg.JoinAddrs) {
 			if id.ClusterID == "" {
 				empty = append(empty, bootstrap.Entry{Name: id.Name, Addr: id.Addr.String()})
 			} else {

@@ -21,12 +21,12 @@ const (
 	lastCheck  = time.Minute
 )
 
-// probeJoinAddrs returns the nodes that answer at the addresses to join, except at skip, by name.
-func (n *Node) probeJoinAddrs(ctx context.Context, skip ...string) []link.Identity {
+// probe returns the nodes that answer at the addresses, except at skip, by name.
+func (n *Node) probe(ctx context.Context, addrs []string, skip ...string) []link.Identity {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, probeTimeout, late.Handshake)
 	defer cancel()
 
-	found := n.link.ProbeAll(ctx, n.cfg.JoinAddrs, skip...)
+	found := n.link.ProbeAll(ctx, addrs, skip...)
 	return slices.SortedFunc(maps.Values(found), func(a, b link.Identity) int { return cmp.Compare(a.Name, b.Name) })
 }
 
@@ -45,8 +45,8 @@ func (n *Node) watchJoinAddrs() {
 	}
 }
 
-// CheckJoinAddrs updates [Node.JoinWarnings] now. It blocks for a second at most, unless nodes are
-// late.
+// CheckJoinAddrs updates [Node.JoinWarnings] and [Node.RemovalWitness] now. It blocks for a second at
+// most, or three without a leader, unless nodes are late.
 func (n *Node) CheckJoinAddrs(ctx context.Context) { n.checkJoinAddrs(ctx, nil) }
 
 func (n *Node) checkJoinAddrs(ctx context.Context, skip []string) {
@@ -59,8 +59,11 @@ func (n *Node) checkJoinAddrs(ctx context.Context, skip []string) {
 		own, remedy = record.ClusterID, fmt.Sprintf("stop this node, move %s away, and start it", n.cfg.Dir)
 	}
 
+	found := n.probe(ctx, n.cfg.JoinAddrs, skip...)
+	n.checkRemoval(ctx, found)
+
 	var warnings []string
-	for _, id := range n.probeJoinAddrs(ctx, skip...) {
+	for _, id := range found {
 		if id.ClusterID != "" && id.ClusterID != own {
 			warnings = append(warnings, fmt.Sprintf("it belongs to cluster %s, and Config.Join (--join) names %s at %s, which belongs to cluster %s: "+
 				"correct the address or, to join that cluster, %s", own, id.Name, id.Addr, id.ClusterID, remedy))

@@ -59,9 +59,8 @@ type Config struct {
 	JoinAddrs []string
 	// Advertise is the address that it then asks for, "" for the one from which it connects.
 	Advertise string
-	// NoOwnList means that no file or server states the addresses in this node's list. A file that
-	// a node with Expect writes only records them.
-	NoOwnList bool
+	// Recorded: see placement.Facts.
+	Recorded bool
 	// BootstrapVoters overrides which voters must be present for the bootstrap (S1).
 	BootstrapVoters []string
 	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.
@@ -113,8 +112,9 @@ type Node struct {
 	observerQueue observerQueue
 	firstMet      chan link.Identity // the first member that an observer has met
 
-	leaving      atomic.Bool // Leave or Retire was called
-	wasListed    atomic.Bool // a removal from now on is not that of an earlier run
+	leaving      atomic.Bool             // Leave or Retire was called
+	wasListed    atomic.Bool             // a removal from now on is not that of an earlier run
+	removal      atomic.Pointer[removal] // see RemovalWitness
 	joinWarnings atomic.Pointer[[]string]
 
 	parent  context.Context // ends with the process's node
@@ -227,7 +227,7 @@ func (n *Node) Attach(l *link.Link) {
 		Incarnation: n.cfg.Incarnation,
 		JoinAddrs:   n.cfg.JoinAddrs,
 		Peers:       n.cfg.Peers,
-		Recorded:    n.cfg.NoOwnList,
+		Recorded:    n.cfg.Recorded,
 		Alive:       n.cfg.Alive,
 		Cluster:     n,
 		Link:        l,

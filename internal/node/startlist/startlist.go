@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"os"
 	"path/filepath"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -68,6 +69,10 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 			d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS)
 		}
 	}
+	if err == nil && cfg.movedBeforeBootstrap(d, facts, self) && os.Remove(d.File.Path) == nil {
+		self.Log.Info("removed the peers file that this node wrote at its former address", "path", d.File.Path)
+		return Open(ctx, cfg, self)
+	}
 	discovered := false
 	if err == nil && d.Ask == locate.AskMember && !cfg.Observer {
 		if facts.Joined, discovered, err = cfg.discoverOrJoin(ctx, facts, d, self); err != nil {
@@ -95,7 +100,7 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 	}
 	self.Self, self.Cluster, self.OwnsEntry = d.Self, d.Cluster, l.Joined || cfg.Joins
 	self.Key, self.KeyFile = d.Key.Key, d.Key.Path
-	self.NoOwnList = d.Source == locate.FromMember
+	self.Origin, self.Edited = cfg.origin(d, self.Expect), hostEdited(d, facts)
 	if l.Edits.Standalone {
 		self.Bind = netip.Addr{} // it stays on loopback
 	}
@@ -168,7 +173,7 @@ func (cfg Config) observe(ctx context.Context, d locate.Decision, self *endpoint
 		}
 	}
 
-	self.NoOwnList = d.List == nil
+	self.Origin = cfg.origin(d, self.Expect)
 	d.List, d.Start, d.Fault, d.Searched = agreed, agreed, nil, nil
 	return Lists{Decision: d, Joined: true}, nil
 }

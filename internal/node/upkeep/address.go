@@ -29,7 +29,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 		ask := func(ip netip.Addr) endpoint.Reach { return n.askReach(ctx, ip) }
 		moved := func(ip netip.Addr) { n.readvertise(ctx, ip) }
 		if n.Endpoint.IsMovable() {
-			n.Raft.Mover().SettleAddress(ctx, n.Endpoint.OwnAddresses(), moved)
+			n.Raft.Mover().SettleAddress(ctx, n.Endpoint.OwnAddresses(), n.Endpoint.IsEdited, moved)
 		}
 		wg.Go(func() { n.reclaimAddress(ctx) })
 		n.Endpoint.FollowName(ctx, ask, moved)

@@ -28,7 +28,7 @@ const (
 
 // AddressFile has the addresses behind the host names of the peers list, for a start at which DNS
 // is down or stale. They are hints, and the node can do without them. A node whose IP address
-// follows its machine also notes that address, to distinguish a move from NAT.
+// follows its machine also notes that address, to distinguish a move from NAT and from an edit.
 type AddressFile struct {
 	// Own are the addresses of its machine that this node has advertised, the latest first.
 	Own []netip.Addr `json:"own,omitempty"`
@@ -84,6 +84,7 @@ func (n Node) saveAddresses(ctx context.Context) {
 		select {
 		case <-n.Link.Addresses().Changed():
 		case <-n.addressChanged:
+			continue // the peers file is about to get that address, which must not look edited after a crash
 		case <-retry:
 		case <-ctx.Done():
 			return
@@ -106,8 +107,7 @@ func (n Node) save(saved *AddressFile) bool {
 	}
 
 	if own := n.Link.Addr().Addr(); (hasHostName(n.Endpoint.Self) || n.Endpoint.IsMovable()) && n.Endpoint.IsOwn(own) {
-		former := slices.DeleteFunc(slices.Clone(saved.Own), func(ip netip.Addr) bool { return ip == own })
-		next.Own = slices.Insert(former[:min(len(former), maxOwnAddresses-1)], 0, own)
+		next.Own = withLatest(withLatest(saved.Own, n.Endpoint.WrittenIP()), own)
 	}
 
 	text := next.encode()
@@ -121,6 +121,15 @@ func (n Node) save(saved *AddressFile) bool {
 
 	*saved = next
 	return true
+}
+
+// withLatest returns AddressFile.Own with ip in front, unless that is zero. It does not change own.
+func withLatest(own []netip.Addr, ip netip.Addr) []netip.Addr {
+	if !ip.IsValid() {
+		return own
+	}
+	former := slices.DeleteFunc(slices.Clone(own), func(other netip.Addr) bool { return other == ip })
+	return slices.Insert(former[:min(len(former), maxOwnAddresses-1)], 0, ip)
 }
 
 // hasHostName reports whether a peer is found through DNS.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/placeholder"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/transport"
 )
@@ -98,6 +99,10 @@ func (n *Node) resolve(ctx context.Context, endpoint string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := placeholder.Check(hostPort); err != nil {
+		return nil, err
+	}
+
 	ctx, cancel := n.late.WithTimeout(ctx, ConnectTimeout, late.RoundTrip)
 	defer cancel()
 	found, err := n.lookUp(ctx, host)

@@ -1,0 +1,46 @@
+package endpoint
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/kith-go/kith/internal/net/placeholder"
+)
+
+// Origin says where the addresses in a node's list come from.
+type Origin int
+
+// The origins.
+const (
+	Stated   Origin = iota // a file, a server or the program
+	Received               // a member, or the expected nodes
+	Written                // the same, through a file that the node writes and a person may edit
+)
+
+// Recorded reports whether the list only records where nodes run. Then the node's entry follows its
+// machine, and the node may give a placeholder to a stopped member (S23).
+func (o Origin) Recorded() bool { return o != Stated }
+
+// IsEdited reports whether a person has put ip into the entry of a node that writes its file, and the
+// machine has yet to get that address. The node leaves such an entry alone.
+//
+// Edits also arrive through the cluster, and outlast restarts. So every address counts that the node
+// has never had, unless it remembers none, as behind NAT or after the loss of its state.
+func (e *Endpoint) IsEdited(ip netip.Addr) bool {
+	switch {
+	case e.cfg.Origin != Written || e.IsOwn(ip) || placeholder.Is(ip):
+		return false
+	case e.cfg.Edited && ip == e.listedIP():
+		return true
+	}
+	return len(e.former) > 0 && !slices.Contains(e.former, ip)
+}
+
+// WrittenIP returns the address that the node's file has recorded for it at the start, zero if there is
+// none. The file may have it at the next start too, so [Endpoint.Recall] must get it then.
+func (e *Endpoint) WrittenIP() netip.Addr {
+	if e.cfg.Origin != Written || !e.IsMovable() {
+		return netip.Addr{}
+	}
+	return e.listedIP()
+}
