@@ -10,12 +10,19 @@ import (
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
-// Machines without a peers file or a host name are listed by the IP address that they have, as
+// Machines without a host name or a stated address are listed by the IP address that they have, as
 // containers are. Their addresses change and are reused, and the operator edits no list for that.
 
 // movable returns the machines whose address no file or setting states.
 func (o *operator) movable() []*machine {
-	return slices.DeleteFunc(slices.Clone(o.machines), func(m *machine) bool { return m.file != "" || m.hostName != "" })
+	return slices.DeleteFunc(slices.Clone(o.machines), func(m *machine) bool {
+		return m.file != "" && !o.recordsAddresses(m) || m.hostName != ""
+	})
+}
+
+// recordsAddresses reports whether m has a peers file that only records addresses.
+func (o *operator) recordsAddresses(m *machine) bool {
+	return m.file != "" && m.writePeers && m.join != "" && (o.expect > 0 || m.expects)
 }
 
 // changeAddresses stops machines, and gives them new addresses or those of each other. Some lose
@@ -62,7 +69,7 @@ func (o *operator) shuffleAddresses(machines []*machine) {
 	o.dice.Shuffle(len(machines), func(i, j int) { machines[i].addr, machines[j].addr = machines[j].addr, machines[i].addr })
 
 	for _, m := range machines {
-		o.journal.step("%s is at %v", m, m.addr)
+		o.journal.step("%s is at %v, with a file: %v", m, m.addr, m.file != "")
 		m.copy = nil
 	}
 	o.joinByService()

@@ -46,7 +46,8 @@ func (o *operator) firstStart() {
 
 // addByJoin starts a new machine with the addresses of members, with or without a peers file.
 func (o *operator) addByJoin(m *machine, contacts ...*machine) {
-	m.writePeers = !o.dice.oneIn(3)
+	kind := o.dice.IntN(3)
+	m.writePeers, m.expects = kind > 0, kind == 2
 	if !m.writePeers {
 		m.file = ""
 	}
@@ -60,7 +61,7 @@ func (o *operator) addByJoin(m *machine, contacts ...*machine) {
 func (o *operator) setJoin(m *machine, contacts []*machine) {
 	contacts = shuffled(o.dice, contacts)
 	contacts = contacts[:min(len(contacts), 1+o.dice.IntN(2))]
-	o.journal.step("%s gets Join %v, WritePeers %v", m, contacts, m.writePeers)
+	o.journal.step("%s gets Join %v, WritePeers %v, Expect %v", m, contacts, m.writePeers, m.expects)
 
 	var addrs []string
 	for _, c := range contacts {
@@ -321,7 +322,7 @@ func (o *operator) outage() bool {
 // renameOrMove gives a machine another name or address. It keeps its state directory.
 func (o *operator) renameOrMove() bool {
 	m := pick(o.dice, o.machines)
-	if m.readFile() == nil {
+	if m.readFile() == nil || slices.ContainsFunc(o.movable(), o.recordsAddresses) && !o.dice.oneIn(3) {
 		return o.changeAddresses()
 	}
 

@@ -41,7 +41,7 @@ func newExpectSetup(seed uint64) setup {
 		seed:       seed,
 		source:     pick(d, []source{bySeeds, byService}),
 		expect:     pick(d, []int{1, 2, 3, 3, 3, 3, 4}),
-		writePeers: d.oneIn(5),
+		writePeers: d.oneIn(3),
 		loss:       pick(d, []float64{0, 0, 0.01}),
 		encrypted:  d.oneIn(20),
 		hostNames:  d.oneIn(3),
@@ -132,10 +132,6 @@ func (o *operator) varyDNS() {
 
 // returnElsewhere stops all machines, and starts them at new addresses.
 func (o *operator) returnElsewhere() bool {
-	if !o.hostNames && o.writePeers { // their files state the addresses
-		return false
-	}
-
 	o.halt(o.machines...)
 	for _, m := range o.machines {
 		o.relocate(m)

@@ -39,6 +39,7 @@ type machine struct {
 	original   *peers.Peers // the file that a rebuilt machine gets, nil if it gets none
 	join       string
 	writePeers bool
+	expects    bool // it has Expect and NoBootstrap, in a cluster that was formed without Expect
 	observer   bool
 
 	enabled   bool      // the service manager starts the process when it does not run
@@ -180,6 +181,10 @@ func (o *operator) spawn(m *machine) {
 	}
 	if m.join != "" && !m.observer {
 		cfg.Advertise = m.hostName
+		if m.expects {
+			cfg.Expect = 1
+			forbidBootstrap(&cfg)
+		}
 	}
 	if m.observer {
 		cfg.Observer, cfg.Dir, cfg.WritePeers, cfg.JoinPort = true, "", false, messagePort
