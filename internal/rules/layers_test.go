@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -57,6 +58,18 @@ func TestServersKnowNoRaft(t *testing.T) {
 		}
 		for _, imported := range p.Imports {
 			if within(imported, module+"/internal/raft") {
+				t.Errorf("%s imports %s", p.ImportPath, imported)
+			}
+		}
+	}
+}
+
+// TestPlacementOnlyDecides: probes and writes belong to internal/node/listing.
+func TestPlacementOnlyDecides(t *testing.T) {
+	allowed := []string{"fmt", "net/netip", "slices", "time", module + "/peers", module + "/internal/node/peerlist"}
+	for _, p := range packages(t) {
+		for _, imported := range p.Imports {
+			if p.ImportPath == module+"/internal/node/placement" && !slices.Contains(allowed, imported) {
 				t.Errorf("%s imports %s", p.ImportPath, imported)
 			}
 		}
