@@ -16,6 +16,13 @@
 // the revision that you have read, it has not changed since. [Store.Update] and [IfRevision] rely on that.
 // [IfUnchanged] is the same for all keys with a prefix.
 //
+// # Counters
+//
+// [Store.Add] changes a number in one step, however many callers share the key. With a [TTL] and a
+// [Bound] it is a rate limit:
+//
+//	count, err := store.Add(ctx, "hits/"+user, 1, kv.TTL(time.Minute), kv.AtMost(100))
+//
 // # Reads
 //
 // Reads are linearizable on every node: they return every write that was acknowledged before the call. A majority
@@ -56,7 +63,7 @@
 //
 // [Ephemeral] keys are deleted when the session of the node that wrote them ends: when the node leaves or crashes, or after it
 // was silent for the session's TTL. Keys with a [TTL] expire by time that the leader measures, so that wall clocks do not
-// matter; the time stands still while there is no leader.
+// matter; the time can stand still while there is no leader.
 //
 // # Fencing
 //

@@ -94,7 +94,7 @@ func (s *Store) reencrypt(ctx context.Context, key string, keyring *Keyring) (bo
 		var now uint64
 		err := s.replica.View(func(m *state.Machine) {
 			item, _ = m.Get(key)
-			now = m.Time()
+			now = m.EstimatedTime()
 		})
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil || item.Revision == 0 {
 			return false, outcome.With(op, key, err, outcome.NotDone)

@@ -3,6 +3,7 @@ package kv
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
 )
@@ -46,6 +47,24 @@ type ConflictError struct {
 
 // Error implements error.
 func (e *ConflictError) Error() string { return "kv: conflict: " + e.Wanted.explain(e.Actual) }
+
+// BoundError is returned if the sum of [Store.Add] or [OpAdd] would pass a [Bound]. Nothing was changed.
+type BoundError struct {
+	// Key is the name of the key.
+	Key string
+	// Value is its present value, 0 if it does not exist. In a transaction, Value and TTL are what the
+	// operation has found after the earlier ones, although those were undone.
+	Value int64
+	// TTL is the time until the key expires; 0 if it does not exist or does not expire.
+	TTL time.Duration
+	// Bound is the parameter of the [AtMost] or [AtLeast] that has refused the sum.
+	Bound int64
+}
+
+// Error implements error.
+func (e *BoundError) Error() string {
+	return fmt.Sprintf("kv: out of bounds: %q is %d, and the sum would be beyond %d", e.Key, e.Value, e.Bound)
+}
 
 // DecodeError is returned by a [View] if its codec cannot decode a value.
 type DecodeError struct {

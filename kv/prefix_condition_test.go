@@ -14,9 +14,9 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// raiseFeature lets a cluster have conditions on prefixes.
+// raiseFeature lets a cluster have conditions on prefixes, and counters.
 func raiseFeature(c *replicatest.Cluster) {
-	c.Propose(&statepb.Command{Op: &statepb.Command_RaiseFeature{RaiseFeature: &statepb.RaiseFeature{Level: state.PrefixFeature}}})
+	c.Propose(&statepb.Command{Op: &statepb.Command_RaiseFeature{RaiseFeature: &statepb.RaiseFeature{Level: state.Feature}}})
 }
 
 // TestUnchangedMatchesModel: the condition never holds after a change of any kind. Without one it

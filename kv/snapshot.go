@@ -19,6 +19,7 @@ import (
 type Snapshot struct {
 	store *Store
 	keys  state.FrozenKeys
+	time  uint64 // agreed time
 }
 
 // Snapshot returns the keys as they are now, for several reads at one revision. It copies nothing,
@@ -35,7 +36,8 @@ func (s *Store) snapshot(ctx context.Context, op, name string) (*Snapshot, error
 	}
 
 	snapshot := &Snapshot{store: s}
-	if err := replica.Read(ctx, s.replica, func(m *state.Machine) { snapshot.keys = m.Keys() }); err != nil {
+	err := replica.Read(ctx, s.replica, func(m *state.Machine) { snapshot.keys, snapshot.time = m.Keys(), m.EstimatedTime() })
+	if err != nil {
 		return nil, outcome.With(op, name, err, outcome.NotDone)
 	}
 	return snapshot, nil
@@ -56,7 +58,7 @@ func (s *Snapshot) Get(key string) (Entry, error) {
 	if !found {
 		return Entry{}, notDone(op, key, ErrNotFound)
 	}
-	return s.store.newEntry(&item, s.keys.Time), nil
+	return s.store.newEntry(&item, s.time), nil
 }
 
 // List returns a page as [Store.List] does. All pages of a snapshot have the same revision. The only
@@ -114,7 +116,7 @@ func (s *Snapshot) entries(prefix string, l listing) iter.Seq[Entry] {
 				item.Value = nil
 			}
 
-			e := s.store.newEntry(&item, s.keys.Time)
+			e := s.store.newEntry(&item, s.time)
 			e.Directory = item.Revision == 0
 			if !yield(e) {
 				return

@@ -27,7 +27,8 @@ type Entry struct {
 	Value []byte // owned by the caller; nil if it is empty
 	// Revision is that of the last change, Created that of the change that created the key.
 	Revision, Created Revision
-	// TTL is the time until the key expires, as the cluster measures it; 0: it does not expire.
+	// TTL is the time until the key expires, by this node's estimate of the cluster's time;
+	// 0: it does not expire.
 	TTL time.Duration
 	// Ephemeral keys are deleted with the session that they belong to.
 	Ephemeral bool
@@ -145,7 +146,9 @@ func (s *Store) Get(ctx context.Context, key string) (Entry, error) {
 	}
 	err := replica.Read(ctx, s.replica, func(m *state.Machine) {
 		read.item, read.found = m.Get(key)
-		read.now = m.Time()
+		if read.item.Expires != 0 { // other reads need no clock
+			read.now = m.EstimatedTime()
+		}
 	})
 	if err == nil && !read.found {
 		err = ErrNotFound
@@ -176,12 +179,17 @@ func (s *Store) newEntry(item *state.Item, now uint64) Entry {
 // remaining returns the time until expires. For keys that have expired and will be deleted with the
 // next entry of the log it is not 0, which means that a key does not expire.
 func remaining(expires, now uint64) time.Duration {
-	const longest = math.MaxInt64 / uint64(time.Millisecond)
 	switch {
 	case expires == 0:
 		return 0
 	case expires <= now:
 		return time.Millisecond
 	}
-	return time.Duration(min(expires-now, longest)) * time.Millisecond
+	return millis(expires - now)
+}
+
+// millis converts milliseconds, up to the longest duration.
+func millis(ms uint64) time.Duration {
+	const longest = math.MaxInt64 / uint64(time.Millisecond)
+	return time.Duration(min(ms, longest)) * time.Millisecond
 }

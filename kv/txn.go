@@ -22,7 +22,8 @@ type Transaction struct {
 	then, otherwise []Op
 }
 
-// Op is an operation of a transaction: see [OpSet], [OpDelete], [OpDeletePrefix] and [OpGet]. The zero Op is invalid.
+// Op is an operation of a transaction: see [OpSet], [OpAdd], [OpDelete], [OpDeletePrefix] and
+// [OpGet]. The zero Op is invalid.
 type Op struct {
 	encoded   *statepb.Op
 	ephemeral bool
@@ -33,16 +34,20 @@ type Op struct {
 func OpSet(key string, value []byte, lifetimes ...Lifetime) Op {
 	op := Op{encoded: &statepb.Op{Kind: statepb.Op_SET, Key: key, Value: value}}
 	for _, l := range lifetimes {
-		if l.ephemeral {
-			op.ephemeral = true
-			continue
-		}
-		if l.ttl <= 0 {
-			op.err = fmt.Errorf("%w: a TTL of %v", ErrInvalid, l.ttl)
-		}
-		op.encoded.TtlMs = uint64((l.ttl-1)/time.Millisecond) + 1 // rounded up
+		op.setLifetime(l)
 	}
 	return op
+}
+
+func (op *Op) setLifetime(l Lifetime) {
+	switch {
+	case l.ephemeral:
+		op.ephemeral = true
+	case l.ttl <= 0:
+		op.err = fmt.Errorf("%w: a TTL of %v", ErrInvalid, l.ttl)
+	default:
+		op.encoded.TtlMs = uint64((l.ttl-1)/time.Millisecond) + 1 // rounded up
+	}
 }
 
 // OpDelete deletes a key if it exists.
@@ -118,21 +123,24 @@ func (t *Transaction) failed(r *statepb.Result) *FailedCondition {
 
 // OpResult is the result of one operation.
 type OpResult struct {
-	// Previous is the key's revision before OpSet or OpDelete, 0 if it did not exist.
+	// Previous is the key's revision before OpSet, OpAdd or OpDelete, 0 if it did not exist.
 	Previous Revision
 	// Deleted is the number of keys that OpDelete or OpDeletePrefix deleted.
 	Deleted int
-	// Found is true if the key of OpGet exists. The fields below are set in this case.
+	// Found is true if the key of OpGet exists. The next three fields are set in this case.
 	Found bool
 	Value []byte // owned by the caller
 	// Revision is the revision of the key's last change, and Created that of its creation.
 	Revision, Created Revision
+	// Sum and TTL are the result of OpAdd, as in [AddResult].
+	Sum int64         `json:",omitzero"`
+	TTL time.Duration `json:",omitzero"`
 }
 
 // Commit executes the transaction. It blocks until the transaction is on the disks of a majority and applied on this
 // node, or until ctx or the node ends. If a condition does not hold there is no error, but [TxnResult.Succeeded] is
-// false, and [TxnResult.Failed] names it. Errors are ErrInvalid, ErrTooLarge, ErrQuota and those of all
-// calls to the cluster.
+// false, and [TxnResult.Failed] names it. Errors are ErrInvalid, ErrTooLarge, ErrQuota, a *BoundError
+// and those of all calls to the cluster.
 func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
 	r, err := s.commit(ctx, "commit", "", t)
 	if err != nil {
@@ -148,6 +156,7 @@ func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
 		result.Results[i] = OpResult{
 			Previous: Revision(o.Previous), Deleted: int(o.Deleted), Found: o.Found,
 			Value: bytes.Clone(o.Value), Revision: Revision(o.Revision), Created: Revision(o.Created),
+			Sum: o.Sum, TTL: millis(o.TtlMs),
 		}
 	}
 	return result, nil
@@ -194,8 +203,7 @@ func (s *Store) appendOps(ctx context.Context, encoded []*statepb.Op, ops []Op) 
 			if err != nil {
 				return nil, err
 			}
-			set := op.encoded // not modified: t may be committed several times
-			op.encoded = &statepb.Op{Key: set.Key, Value: set.Value, TtlMs: set.TtlMs, Session: session.ID}
+			op.encoded = op.encoded.InSession(session.ID) // a copy: t may be committed several times
 		}
 		encoded = append(encoded, op.encoded)
 	}

@@ -20,6 +20,7 @@ var errChanged = errors.New("kv: the key has changed")
 // loops on the leader can starve the other nodes.
 //
 // Update returns the revision of the write. It blocks and fails as Set does. The key becomes permanent.
+// For a counter, use [Store.Add].
 func (s *Store) Update(ctx context.Context, key string, fn func(old []byte) ([]byte, error)) (Revision, error) {
 	u := update{store: s, key: key, compute: func(old Entry) ([]byte, error) { return fn(old.Value) }}
 	return u.run(ctx)

@@ -143,7 +143,8 @@ func (w *watcher) send(c Change) error {
 // sendState sends the current state.
 func (w *watcher) sendState() error {
 	var keys state.FrozenKeys
-	err := w.view(func(m *state.Machine) { w.seen, keys = m.Revision(), m.Keys() })
+	var now uint64
+	err := w.view(func(m *state.Machine) { w.seen, keys, now = m.Revision(), m.Keys(), m.EstimatedTime() })
 	if err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func (w *watcher) sendState() error {
 		if w.exact && item.Key != w.name {
 			break
 		}
-		if err := w.send(Change{Kind: Written, Entry: w.newEntry(&item, keys.Time), Existing: true}); err != nil {
+		if err := w.send(Change{Kind: Written, Entry: w.newEntry(&item, now), Existing: true}); err != nil {
 			return err
 		}
 	}
@@ -164,7 +165,7 @@ func (w *watcher) sendChanges() (more bool, err error) {
 	var current, next, now uint64
 	var lost error
 	err = w.view(func(m *state.Machine) {
-		current, now = m.Revision(), m.Time()
+		current, now = m.Revision(), m.EstimatedTime()
 		changes, next, lost = m.Changes(w.name, w.seen, maxChanges)
 	})
 	if err != nil {

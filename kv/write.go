@@ -14,7 +14,7 @@ import (
 type SetOption interface{ setOption() }
 
 // Lifetime limits how long a key exists: see [TTL] and [Ephemeral]. A key with both is deleted at
-// the earlier end. A write without either makes the key permanent again.
+// the earlier end. A write without either makes the key permanent again, except for [Store.Add].
 type Lifetime struct {
 	ephemeral bool
 	ttl       time.Duration
@@ -22,7 +22,7 @@ type Lifetime struct {
 
 func (Lifetime) setOption() {}
 
-// TTL deletes the key this long after the write. The cluster measures the time, which stands still while there is no
+// TTL deletes the key this long after the write. The cluster measures the time, which can stand still while there is no
 // leader, so the key may exist for longer. ttl must be positive and is rounded up to milliseconds.
 func TTL(ttl time.Duration) Lifetime { return Lifetime{ttl: ttl} }
 
@@ -102,6 +102,9 @@ func (s *Store) commit(ctx context.Context, what, name string, t *Transaction) (
 	r, err := s.replica.Propose(ctx, command)
 	if err != nil {
 		return nil, outcome.With(what, name, err, outcome.Unknown)
+	}
+	if c := r.Counter; r.Code == statepb.Result_OUT_OF_BOUNDS {
+		return nil, notDone(what, name, &BoundError{Key: c.GetKey(), Value: c.GetValue(), TTL: millis(c.GetTtlMs()), Bound: c.GetBound()})
 	}
 	if r.Code != statepb.Result_OK && r.Code != statepb.Result_CONDITION_FAILED {
 		return nil, replica.Refused(what, name, r)

@@ -10,6 +10,10 @@ const (
 	LeaseRead Kind = "lease-read"
 	// ApplyTwice applies a repeated proposal again.
 	ApplyTwice Kind = "apply-twice"
+	// AddTwice does that only if the proposal adds to a counter.
+	AddTwice Kind = "add-twice"
+	// ForgetSums restores the results of a snapshot without their sums.
+	ForgetSums Kind = "forget-sums"
 	// SendWithdrawn sends a command although its caller was told that it is not done.
 	SendWithdrawn Kind = "send-withdrawn"
 	// OvertakeOwnWrite lets a small batch pass earlier ones of its node at the leader.

@@ -48,13 +48,13 @@ func withUpgraded(t *testing.T, fn func(*testing.T, *kithtest.Cluster)) {
 	})
 }
 
-func TestNewClusterHasHighestFeatureLevel(t *testing.T) {
+func TestNewClusterHasDefaultFeatureLevel(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		kithtest.Virtual(t, size, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 			check := func(when string) {
 				sim.AwaitReady(t, c)
 				for _, n := range c.Nodes() {
-					if level := n.Status().Consensus.FeatureLevel; level != state.Feature {
+					if level := n.Status().Consensus.FeatureLevel; level != state.DefaultFeature {
 						t.Errorf("%d voters, %s: %s has level %d", size, when, n.Name(), level)
 					}
 				}

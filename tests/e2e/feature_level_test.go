@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -91,17 +92,23 @@ func testFeatureLevel(t *testing.T, old string) {
 func buildNext(t *testing.T) string {
 	t.Helper()
 	dir, replace := t.TempDir(), make(map[string]string)
-	for file, edit := range map[string][2]string{
-		"../../internal/raft/state/feature.go":     {fmt.Sprint("Feature = ", state.Feature), fmt.Sprint("Feature = ", state.Feature+1)},
-		"../../internal/raft/consensus/feature.go": {"raiseAfter = 10 * time.Minute", fmt.Sprintf("raiseAfter = time.Duration(%d)", nextRaiseAfter)},
+	for file, edits := range map[string]map[string]string{
+		"../../internal/raft/state/feature.go": {
+			fmt.Sprint("const Feature = ", state.Feature):               fmt.Sprint("const Feature = ", state.Feature+1),
+			fmt.Sprint("const DefaultFeature = ", state.DefaultFeature): "const DefaultFeature = Feature",
+		},
+		"../../internal/raft/consensus/feature.go": {"raiseAfter = 10 * time.Minute": fmt.Sprintf("raiseAfter = time.Duration(%d)", nextRaiseAfter)},
 	} {
 		source, err := os.ReadFile(file)
-		if err != nil || !strings.Contains(string(source), edit[0]) {
-			t.Fatalf("%s does not contain %q: %v", file, edit[0], err)
+		for from, to := range edits {
+			if !bytes.Contains(source, []byte(from)) {
+				t.Fatalf("%s does not contain %q: %v", file, from, err)
+			}
+			source = bytes.Replace(source, []byte(from), []byte(to), 1)
 		}
 
 		replace[file] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
-		if err := os.WriteFile(replace[file], []byte(strings.Replace(string(source), edit[0], edit[1], 1)), 0o600); err != nil {
+		if err := os.WriteFile(replace[file], source, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,8 +7,7 @@ import (
 )
 
 // agreedClock estimates agreed time (S17): the latest one that was applied, advanced by this node's
-// own clock. A leader proposes what its estimate shows, so a change of leader costs no time. It
-// belongs to the Raft loop.
+// own clock. A leader proposes what its estimate shows, so a change of leader costs no time.
 type agreedClock struct {
 	base  uint64        // agreed time, in milliseconds
 	at    time.Duration // the clock at base
@@ -30,6 +29,27 @@ func (c *agreedClock) update(agreed uint64, clock time.Duration) {
 	if agreed+drift >= c.now(clock) {
 		c.base, c.at = agreed, clock
 	}
+}
+
+// readClock is the agreedClock by which reads show TTLs. It begins again with the first time of each
+// term, because a leader that has restarted has not counted the outage, and this node may have.
+type readClock struct {
+	agreedClock
+	term uint64 // 0 before the first state
+}
+
+// follow takes the time and the term of the state.
+func (c *readClock) follow(agreed, term uint64, clock time.Duration) {
+	if c.term == 0 || term != c.term && agreed != c.heard {
+		*c = readClock{agreedClock{base: agreed, at: clock, heard: agreed}, term}
+	}
+	c.update(agreed, clock)
+}
+
+// attachReadClock gives the readers of a new state the time. mu is held, unless there are none yet.
+func (c *core) attachReadClock() {
+	c.readClock.follow(c.machine.Time(), c.machine.Term(), c.clock())
+	c.machine.EstimateTimeWith(func() uint64 { return c.readClock.now(c.clock()) })
 }
 
 // minTimeInterval is the shortest interval, in milliseconds, between entries that only record

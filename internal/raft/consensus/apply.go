@@ -56,6 +56,7 @@ func (c *core) applyToMachine(entries []*pb.Entry) (all state.Outcome, err error
 		all.Events = append(all.Events, out.Events...)
 		all.Imported, all.Observers = all.Imported || out.Imported, all.Observers || out.Observers
 	}
+	c.readClock.follow(c.machine.Time(), c.machine.Term(), c.clock())
 	return all, nil
 }
 
@@ -104,6 +105,7 @@ func (c *core) currentKeys() (keys state.FrozenKeys) {
 func (c *core) replaceState(machine *state.Machine) {
 	c.mu.Lock()
 	c.machine = machine
+	c.attachReadClock()
 	c.rememberPeers()
 	c.mu.Unlock()
 	c.conf, c.applied = confState(machine.Cluster()), machine.Index()

@@ -20,6 +20,7 @@ import (
 // supported a higher one for raiseAfter. Until then any node can return to the former release (S9).
 // The first observer, shard or command that needs a level ends the wait for that one: its program
 // cannot return to an earlier release anyway. So does a command that fails without the reserves.
+// Time alone never raises the level above state.DefaultFeature.
 const raiseAfter = 10 * time.Minute
 
 // supportedFeature returns the highest level that all members are known to support. One without a
@@ -36,8 +37,8 @@ func supportedFeature(s *Status) uint64 {
 func (l *leader) raiseFeature() {
 	s := l.status.Load()
 	level := s.FeatureLevel
-	if level < state.Feature {
-		level = supportedFeature(s)
+	if level < state.DefaultFeature {
+		level = min(supportedFeature(s), state.DefaultFeature)
 	}
 	for level > s.FeatureLevel && l.obstacleTo(level) != nil {
 		level--

@@ -127,7 +127,7 @@ func TestOldObserverKeepsFeature(t *testing.T) {
 		time.Sleep(raiseAfter - time.Minute)
 		e.wantLevel(2)
 		time.Sleep(2 * time.Minute)
-		e.wantLevel(state.Feature)
+		e.wantLevel(state.DefaultFeature)
 	})
 }
 

@@ -61,7 +61,7 @@ func moveToSession(ops []*statepb.Op, session uint64) []*statepb.Op {
 	moved := make([]*statepb.Op, len(ops))
 	for i, op := range ops {
 		if op.Session != 0 {
-			op = &statepb.Op{Kind: op.Kind, Key: op.Key, Value: op.Value, TtlMs: op.TtlMs, Session: session}
+			op = op.InSession(session)
 		}
 		moved[i] = op
 	}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -108,23 +109,32 @@ func (m *Machine) missingBytes(t *statepb.Txn) int64 {
 
 // growthOf returns the bytes that ops would add to the keys. It changes nothing.
 func (m *Machine) growthOf(ops []*statepb.Op) (growth int64) {
-	sizes := make(map[string]int64) // of the keys that change; 0 if they are deleted
+	changed := make(map[string]Item) // zero if they are deleted
 	for _, op := range ops {
 		switch op.Kind {
 		case statepb.Op_SET:
-			sizes[op.Key] = (&Item{Key: op.Key, Value: op.Value}).size()
+			changed[op.Key] = Item{Key: op.Key, Value: op.Value, Revision: m.revision + 1}
+		case statepb.Op_ADD:
+			old, ok := changed[op.Key]
+			if !ok {
+				old, _ = m.Get(op.Key)
+			}
+			value, _ := counterValue(&old)
+			changed[op.Key] = Item{Key: op.Key, Value: strconv.AppendInt(nil, value+op.Delta, 10), Revision: m.revision + 1}
 		case statepb.Op_DELETE:
-			sizes[op.Key] = 0
+			changed[op.Key] = Item{}
 		case statepb.Op_DELETE_PREFIX:
-			maps.DeleteFunc(sizes, func(key string, _ int64) bool { return strings.HasPrefix(key, op.Key) })
+			maps.DeleteFunc(changed, func(key string, _ Item) bool { return strings.HasPrefix(key, op.Key) })
 			for item := range m.Range(op.Key, "") {
-				sizes[item.Key] = 0
+				changed[item.Key] = Item{}
 			}
 		}
 	}
 
-	for key, size := range sizes {
-		growth += size
+	for key, now := range changed {
+		if now.exists() {
+			growth += now.size()
+		}
 		if old, ok := m.Get(key); ok {
 			growth -= old.size()
 		}

@@ -52,12 +52,13 @@ func TestPinOvertakesADeletion(t *testing.T) {
 
 func TestGrowthOf(t *testing.T) {
 	op := rapid.Custom(func(t *rapid.T) *statepb.Op {
-		key, value := rapid.StringMatching("[ab]{1,2}").Draw(t, "key"), rapid.StringN(0, 9, -1).Draw(t, "value")
-		return rapid.SampledFrom([]*statepb.Op{opPut(key, value), opDelete(key), opDeletePrefix(key), opGet(key)}).Draw(t, "op")
+		key, value := rapid.StringMatching("[ab]{1,2}").Draw(t, "key"), rapid.StringMatching("[0-9]{1,9}").Draw(t, "value")
+		add := opAdd(key, rapid.Int64Range(-1000, 1000).Draw(t, "delta"))
+		return rapid.SampledFrom([]*statepb.Op{opPut(key, value), opDelete(key), opDeletePrefix(key), opGet(key), add}).Draw(t, "op")
 	})
 
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFeed(t)
+		f := newCounterFeed(t)
 		for range 5 {
 			ops := rapid.SliceOfN(op, 1, 6).Draw(t, "ops")
 			want := f.m.Usage().Keys + f.m.growthOf(ops)

@@ -126,6 +126,9 @@ func TestGoldenIsComplete(t *testing.T) {
 	for _, part := range append(split(t, storedOne(t, goldenSnapshot)), split(t, storedOne(t, goldenObserverSnapshot))...) {
 		note(part.ProtoReflect(), set)
 	}
+	for _, message := range goldenCounters() {
+		note(message.ProtoReflect(), set)
+	}
 	messages := (&statepb.Entry{}).ProtoReflect().Descriptor().ParentFile().Messages()
 	for i := range messages.Len() {
 		fields := messages.Get(i).Fields()

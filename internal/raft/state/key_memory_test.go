@@ -87,6 +87,23 @@ func TestKeyIsAboutOneObject(t *testing.T) {
 	runtime.KeepAlive(f)
 }
 
+func TestTTLTakesNoMemory(t *testing.T) {
+	const keys = 10_000
+	bytesPerKey := func(ttl uint64) int {
+		f, before := newFeed(t), int(heap())
+		f.ok(setLimits(&statepb.Limits{HistoryEvents: 1}))
+		for i := range keys {
+			f.ok(txn(opPutFor(fmt.Sprintf("session/%064d", i*761%keys), "user 123", ttl, 0)))
+		}
+		defer runtime.KeepAlive(f)
+		return (int(heap()) - before) / keys
+	}
+
+	if with, without := bytesPerKey(60_000), bytesPerKey(0); with > without*11/10 {
+		t.Errorf("a key takes %d bytes with a TTL, and %d without", with, without)
+	}
+}
+
 func TestReadsMakeNoWriteCopyItsPage(t *testing.T) {
 	f := newFeed(t)
 	f.ok(txn(opPut("a", "1")))

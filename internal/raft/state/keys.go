@@ -23,11 +23,8 @@ type version struct {
 	revision, created, expires, session uint64
 }
 
-// expiry is an element of the index of keys that expire.
-type expiry struct {
-	time uint64
-	key  string
-}
+// Expiry implements keytree.Value.
+func (v version) Expiry() uint64 { return v.expires }
 
 func (i *Item) version() version {
 	return version{i.Value, i.Revision, i.Created, i.Expires, i.Session}
@@ -68,18 +65,19 @@ func (m *Machine) Range(prefix, after string) iter.Seq[Item] {
 
 // NextExpiry returns the agreed time at which the next key expires, or false if none does.
 func (m *Machine) NextExpiry() (agreed uint64, ok bool) {
-	if next, ok := m.expiring.Min(); ok {
-		return next.time, true
-	}
-	return 0, false
+	agreed = m.items.Expiry()
+	return agreed, agreed != 0
 }
+
+// hasPassed reports whether the agreed time has reached an expiry, of which 0 means never.
+func (m *Machine) hasPassed(expiry uint64) bool { return expiry != 0 && expiry <= m.time }
 
 // replaceItem replaces old by new in the state and its indexes. One of them may be absent.
 func (m *Machine) replaceItem(old, new *Item) {
 	if !new.exists() {
 		m.items.Delete(old.Key)
 	} else {
-		*m.items.Put(new.Key) = new.version()
+		m.items.Put(new.Key, func(stored *version) { *stored = new.version() })
 	}
 	m.indexItem(old, new)
 }
@@ -88,39 +86,34 @@ func (m *Machine) replaceItem(old, new *Item) {
 func (m *Machine) indexItem(old, new *Item) {
 	if old.exists() {
 		m.keyBytes -= old.size()
-		if old.Expires != 0 {
-			m.expiring.Delete(expiry{old.Expires, old.Key})
-		}
 		if s, ok := m.sessions.Get(old.Session); ok {
 			delete(s.keys, old.Key)
 		}
 	}
 	if new.exists() {
 		m.keyBytes += new.size()
-		if new.Expires != 0 {
-			m.expiring.Set(expiry{new.Expires, new.Key})
-		}
 		if s, ok := m.sessions.Get(new.Session); ok {
 			s.addKey(new.Key)
 		}
 	}
 }
 
-// expireKeys deletes expired keys in one revision. If there are many, the next entry continues. A key that was
-// overwritten is no longer in expiring, so that an expiry never deletes a later version (S17).
+// expireKeys deletes expired keys in one revision. If there are many, the next entry continues.
+// An expiry is part of a version, so it never deletes a later one (S17).
 func (m *Machine) expireKeys() {
-	for i := range maxExpiredPerEntry {
-		next, ok := m.expiring.Min()
-		if !ok || next.time > m.time {
-			break
-		}
+	for i := 0; i < maxExpiredPerEntry && m.hasPassed(m.items.Expiry()); i++ {
 		if i == 0 {
 			m.nextRevision()
 		}
-		item, _ := m.Get(next.key)
-		m.replaceItem(&item, nil)
-		m.history.add(item.deleted(statepb.Change_EXPIRE, m.revision))
+		m.expire(m.items.FirstToExpire())
 	}
+}
+
+// expire deletes an expired key as part of the current revision.
+func (m *Machine) expire(key string) {
+	item, _ := m.Get(key)
+	m.replaceItem(&item, nil)
+	m.history.add(item.deleted(statepb.Change_EXPIRE, m.revision))
 }
 
 // Event returns the revision at which the event was last fired; 0 if never, or if that is forgotten.

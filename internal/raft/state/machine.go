@@ -34,7 +34,6 @@ type Machine struct {
 
 	copying          sync.Mutex // taken to freeze items, which concurrent readers may do
 	items            keytree.Tree[version]
-	expiring         *btree.BTreeG[expiry] // by time of expiry
 	queues           [queueKinds]btree.Map[string, *queue]
 	waiting          [queueKinds]int // slots that do not hold, except those of shards
 	shardQueues      [queueKinds]int // how many of queues belong to shards
@@ -59,6 +58,8 @@ type Machine struct {
 	registered bool // a new proposer was created
 
 	scratch txnScratch // zero between transactions
+
+	estimate func() uint64 // see EstimateTimeWith; no command may depend on it (S9)
 }
 
 // Outcome is the result of an entry. It is read-only, except that the caller may filter Answers.
@@ -89,11 +90,8 @@ type Answer struct {
 func New() *Machine {
 	limits, _ := withDefaults(nil)
 	return &Machine{
-		cluster: &statepb.Cluster{},
-		limits:  limits,
-		expiring: btree.NewBTreeGOptions(func(a, b expiry) bool {
-			return a.time < b.time || a.time == b.time && a.key < b.key
-		}, btree.Options{NoLocks: true}),
+		cluster:         &statepb.Cluster{},
+		limits:          limits,
 		proposers:       make(map[uint64]*proposer),
 		memberProposers: make(map[uint64]*proposer),
 		nodeSessions:    make(map[uint64][]uint64),
@@ -248,8 +246,19 @@ func (m *Machine) Term() uint64 { return m.term }
 // Revision returns the revision of the last change, 0 before the first.
 func (m *Machine) Revision() uint64 { return m.revision }
 
-// Time returns the agreed time in milliseconds since bootstrap (S17).
+// Time returns the agreed time of the last entry, in milliseconds since bootstrap (S17).
 func (m *Machine) Time() uint64 { return m.time }
+
+// EstimateTimeWith sets the source of EstimatedTime. Concurrent readers call it.
+func (m *Machine) EstimateTimeWith(estimate func() uint64) { m.estimate = estimate }
+
+// EstimatedTime is Time for readers: it also advances between entries, and differs between nodes.
+func (m *Machine) EstimatedTime() uint64 {
+	if m.estimate == nil {
+		return m.time
+	}
+	return max(m.time, m.estimate())
+}
 
 // Size returns the size of the state in bytes, as charged against the quotas.
 func (m *Machine) Size() int64 { return m.keyBytes + m.otherBytes + m.eventBytes }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -274,7 +275,9 @@ func (p *pair) token(name *statepb.QueueName) uint64 {
 }
 
 func (p *pair) op() *statepb.Op {
-	switch key := p.name("key"); rapid.IntRange(0, 6).Draw(p.T, "operation") {
+	switch key := p.name("key"); rapid.IntRange(0, 9).Draw(p.T, "operation") {
+	case 7, 8, 9:
+		return p.add(rapid.SampledFrom([]string{"a/n", "n", key}).Draw(p.T, "counter"))
 	case 0:
 		return opDelete(key)
 	case 1:
@@ -288,6 +291,14 @@ func (p *pair) op() *statepb.Op {
 	default:
 		return opPut(key, strings.Repeat("v", rapid.IntRange(0, 60).Draw(p.T, "value")))
 	}
+}
+
+func (p *pair) add(key string) *statepb.Op {
+	op := opAdd(key, rapid.SampledFrom([]int64{1, -1, 2, -3, 0, math.MaxInt64, math.MinInt64}).Draw(p.T, "delta"))
+	op.Bound = rapid.Ptr(rapid.Int64Range(-3, 3), true).Draw(p.T, "bound")
+	op.TtlMs = rapid.Uint64Range(0, 12).Draw(p.T, "ttl")
+	op.Session = rapid.SampledFrom([]uint64{0, 0, 0, p.session("session")}).Draw(p.T, "owner")
+	return op
 }
 
 func (p *pair) condition() *statepb.Condition {

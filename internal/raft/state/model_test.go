@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math/big"
 	"slices"
 	"strings"
 
@@ -383,6 +384,12 @@ func (m *model) txn(t *statepb.Txn) *statepb.Result {
 			}
 			m.items[op.Key] = set
 			touch(op.Key)
+		case statepb.Op_ADD:
+			if refused := m.add(op, r); refused != nil {
+				m.items = before
+				return refused
+			}
+			touch(op.Key)
 		case statepb.Op_GET:
 			if ok {
 				r.Found, r.Value, r.Revision, r.Created = true, item.Value, item.Revision, item.Created
@@ -417,6 +424,38 @@ func (m *model) txn(t *statepb.Txn) *statepb.Result {
 	}
 	result.Revision = m.revision
 	return result
+}
+
+func (m *model) add(op *statepb.Op, r *statepb.OpResult) (refused *statepb.Result) {
+	item, exists := m.items[op.Key]
+	if item.Expires != 0 {
+		r.TtlMs = item.Expires - m.time
+	}
+	if !exists {
+		item = Item{Key: op.Key, Value: []byte("0"), Created: m.revision + 1, Session: op.Session}
+	}
+
+	value, ok := new(big.Int).SetString(string(item.Value), 10)
+	if !ok {
+		return m.result(statepb.Result_INVALID)
+	}
+	sum := new(big.Int).Add(value, big.NewInt(op.Delta))
+	if op.Bound != nil && sum.Cmp(big.NewInt(*op.Bound))*sum.Cmp(value) > 0 {
+		refused = m.result(statepb.Result_OUT_OF_BOUNDS)
+		refused.Counter = &statepb.Counter{Key: op.Key, Value: value.Int64(), TtlMs: r.TtlMs, Bound: *op.Bound}
+		return refused
+	}
+	if !sum.IsInt64() {
+		return m.result(statepb.Result_INVALID)
+	}
+
+	if !exists && op.TtlMs != 0 {
+		item.Expires, r.TtlMs = m.time+op.TtlMs, op.TtlMs
+	}
+	r.Previous, r.Sum = item.Revision, sum.Int64()
+	item.Value, item.Revision = []byte(sum.String()), m.revision+1
+	m.items[op.Key] = item
+	return nil
 }
 
 func (m *model) enter(e *statepb.Enter) *statepb.Result {

@@ -161,7 +161,8 @@ func (m *Machine) applyOnce(p *proposer, c *statepb.Command, room *opResults) Re
 	case c.Seq-p.low >= m.limits.Window:
 		return ResultOf(&statepb.Result{Code: statepb.Result_OVERRUN, Revision: m.revision})
 	}
-	if i, found := p.find(c.Seq); found && !mutation.Bug(mutation.ApplyTwice) {
+	addsTwice := mutation.Bug(mutation.AddTwice) && slices.ContainsFunc(c.GetTxn().GetThen(), isAdd)
+	if i, found := p.find(c.Seq); found && !mutation.Bug(mutation.ApplyTwice) && !addsTwice {
 		return p.results[i].Result
 	}
 	result := m.execute(c, min(maxTxnRead, maxUnacknowledged-p.valueBytes), room)

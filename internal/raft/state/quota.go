@@ -40,7 +40,7 @@ func isControlKey(key string) bool {
 
 // reserveOf returns how many bytes the operations of a transaction may exceed state_bytes.
 func reserveOf(ops []*statepb.Op) int64 {
-	setsData := func(op *statepb.Op) bool { return op.Kind == statepb.Op_SET && !isControlKey(op.Key) }
+	setsData := func(op *statepb.Op) bool { return op.Stores() && !isControlKey(op.Key) }
 	borrows := func(op *statepb.Op) bool { return op.Kind == statepb.Op_GET && op.Key == borrowKey }
 
 	switch {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state/keytree"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -291,6 +292,11 @@ func (s *restorer) restoreAnswer(a *statepb.Answer) error {
 		return fmt.Errorf("answer %d has no proposer or result, or is out of order", a.Seq)
 	}
 	s.lastSeq = a.Seq
+	if mutation.Bug(mutation.ForgetSums) {
+		for _, op := range a.Result.Ops {
+			op.Sum = 0
+		}
+	}
 	p.store(a.Seq, ResultOf(a.Result))
 	return nil
 }

@@ -21,6 +21,8 @@ type opResult struct {
 	previous, deleted uint64
 	revision, created uint64
 	value             []byte
+	sum               int64
+	ttl               uint64
 }
 
 // ResultOf returns the result with this message, which it retains.
@@ -46,6 +48,7 @@ func (r Result) Message() *statepb.Result {
 		to := m.Ops[i]
 		to.Previous, to.Deleted = op.previous, op.deleted
 		to.Found, to.Value, to.Revision, to.Created = op.revision != 0, op.value, op.revision, op.created
+		to.Sum, to.TtlMs = op.sum, op.ttl
 	}
 	return m
 }

@@ -13,6 +13,8 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int, room *opResults) Result {
 	if refused := m.checkTxn(t); refused != nil {
 		return ResultOf(refused)
 	}
+	m.expireCounters(t)
+
 	result, ops := Result{}, t.Then
 	for i, c := range t.Conditions {
 		if holds, actual := m.evaluate(c); !holds {
@@ -32,18 +34,19 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int, room *opResults) Result {
 		run.changes, run.former = make([]keyChange, 0, len(ops)), make([]version, 0, len(ops))
 		run.index = make(map[string]int)
 		for _, op := range ops {
-			if op.Kind == statepb.Op_SET {
+			if op.Stores() {
 				run.index[op.Key] = notChanged
 			}
 		}
 	}
 	result.ops = room.take(len(ops))
-	for i, op := range ops {
-		run.apply(op, &result.ops[i])
+	var refused *statepb.Result
+	for i := 0; i < len(ops) && refused == nil; i++ {
+		refused = run.apply(ops[i], &result.ops[i])
 	}
 
-	var refused *statepb.Result
 	switch growth := m.keyBytes - before; {
+	case refused != nil:
 	case run.read > maxRead:
 		refused = m.refuse(statepb.Result_TOO_LARGE, "it would return values of %d bytes, and may return %d", run.read, maxRead)
 	case growth > 0 && !m.keysFit(ops):
@@ -98,6 +101,10 @@ func (m *Machine) checkCondition(c *statepb.Condition) *statepb.Result {
 func (m *Machine) checkOp(op *statepb.Op) *statepb.Result {
 	if op.Kind == statepb.Op_DELETE_PREFIX {
 		return m.checkText("prefix", op.Key)
+	}
+	if isAdd(op) && m.cluster.Feature < CounterFeature {
+		return m.refuse(statepb.Result_INVALID, "counters need feature level %d, and the cluster has level %d",
+			CounterFeature, m.cluster.Feature)
 	}
 	if refused := m.checkName("key", op.Key); refused != nil {
 		return refused
@@ -160,11 +167,13 @@ type keyChange struct {
 	now    *Item    // nil if it is absent
 }
 
-// apply runs an operation, and fills in its result.
-func (t *txnRun) apply(op *statepb.Op, result *opResult) {
+// apply runs an operation and fills in its result, or returns the refusal of the transaction.
+func (t *txnRun) apply(op *statepb.Op, result *opResult) (refused *statepb.Result) {
 	switch op.Kind {
 	case statepb.Op_SET:
-		result.previous = t.set(op)
+		result.previous = t.set(t.newItem(op))
+	case statepb.Op_ADD:
+		return t.add(op, result)
 	case statepb.Op_DELETE:
 		if old, ok := t.items.Delete(op.Key); ok {
 			t.replaced(op.Key, t.keep(old), nil)
@@ -178,23 +187,29 @@ func (t *txnRun) apply(op *statepb.Op, result *opResult) {
 			result.value, result.revision, result.created = item.Value, item.Revision, item.Created
 		}
 	}
+	return nil
 }
 
-// set returns the key's former revision, 0 if it had none.
-func (t *txnRun) set(op *statepb.Op) (previous uint64) {
+// newItem returns the item with which op creates its key.
+func (t *txnRun) newItem(op *statepb.Op) *Item {
 	revision := t.revision + 1
 	now := &Item{Key: op.Key, Value: op.Value, Revision: revision, Created: revision, Session: op.Session}
 	if op.TtlMs != 0 {
 		now.Expires = t.time + op.TtlMs
 	}
+	return now
+}
 
-	stored := t.items.Put(op.Key)
-	old := t.keep(*stored)
-	if old.revision != 0 {
-		now.Created = old.created
-	}
-	*stored = now.version()
-	t.replaced(op.Key, old, now)
+// set stores a new item. It returns the key's former revision, 0 if it had none.
+func (t *txnRun) set(now *Item) (previous uint64) {
+	var old *version
+	t.items.Put(now.Key, func(stored *version) {
+		if old = t.keep(*stored); old.revision != 0 {
+			now.Created = old.created
+		}
+		*stored = now.version()
+	})
+	t.replaced(now.Key, old, now)
 	return old.revision
 }
 

@@ -2,6 +2,7 @@ package keytree
 
 // node is a page of either kind: a leaf, which has the tree's values, or a branch.
 type node interface {
+	Value
 	len() int
 	key(i int) string
 	// mutable returns the page if it was created in this epoch, and otherwise a copy.

@@ -80,17 +80,21 @@ func (t *Tree[V]) without(n node, key string, target int) node {
 
 		leaf = leaf.mutable(t.epoch).(*page[V])
 		leaf.remove(start, end)
+		leaf.postponeExpiry()
 		return leaf
 	}
 
 	b := n.mutable(t.epoch).(*branch)
 	i := childFor(b, key)
+	before := b.values[i].Expiry()
 	child := t.without(b.values[i], key, target)
 	if child == nil {
 		removeLeaf(b, i)
+		b.expiryChanged(before, 0)
 		return b
 	}
 	b.values[i] = child
+	b.expiryChanged(before, child.Expiry())
 
 	// In the middle of a run, a leaf would be refilled with keys that are about to be deleted.
 	if _, isBranch := child.(*branch); child.len() < minKeys && (isBranch || t.count == target) {

@@ -13,9 +13,10 @@ const (
 
 // page contains keys in order, with a value for each. Unused values are zero, so that they keep
 // nothing in memory.
-type page[V any] struct {
-	epoch uint64 // in which the tree created it
-	count int
+type page[V Value] struct {
+	epoch  uint64 // in which the tree created it
+	count  int
+	expiry uint64 // the earliest of its values
 
 	// names contains the keys in any order, and some that were removed. It is only appended to or
 	// replaced, so readers can keep parts of it.
@@ -118,8 +119,10 @@ func (p *page[V]) move(i, end int, to *page[V], at int) {
 	to.open(at, end-i, p.nameBytes(i, end))
 	for j := i; j < end; j++ {
 		to.set(at+j-i, p.key(j), p.values[j])
+		to.expiry = earlier(to.expiry, p.values[j].Expiry())
 	}
 	p.remove(i, end)
+	p.postponeExpiry()
 }
 
 func (p *page[V]) mutable(epoch uint64) node {

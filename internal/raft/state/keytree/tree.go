@@ -1,5 +1,5 @@
 // Package keytree is the index of the state machine's keys: an ordered map that can be frozen in
-// constant time, and that costs the garbage collector little.
+// constant time, finds the key that expires first, and costs the garbage collector little.
 //
 // It is a B+ tree. A page has up to 30 keys in two objects: itself, with the values inline, and one
 // string with all names. A frozen copy shares the pages, and the tree copies each before it changes it.
@@ -10,13 +10,13 @@ package keytree
 
 // Tree maps strings to values. The zero value is empty. Reads may run concurrently with each other
 // and with one call of Freeze, but not with changes.
-type Tree[V any] struct {
+type Tree[V Value] struct {
 	View[V]
 	epoch uint64 // pages of earlier epochs are shared with frozen copies
 }
 
 // View reads a tree. The zero value is empty.
-type View[V any] struct {
+type View[V Value] struct {
 	root  node // nil without keys
 	count int
 }
@@ -58,7 +58,7 @@ func (v *View[V]) leafFor(key string) *page[V] {
 // its page in memory.
 func (v *View[V]) Ascend(from string, fn func(key string, value *V) bool) { ascend(v.root, from, fn) }
 
-func ascend[V any](n node, from string, fn func(string, *V) bool) bool {
+func ascend[V Value](n node, from string, fn func(string, *V) bool) bool {
 	switch p := n.(type) {
 	case *branch:
 		for _, child := range p.values[childFor(p, from):p.count] {
@@ -77,30 +77,34 @@ func ascend[V any](n node, from string, fn func(string, *V) bool) bool {
 	return true
 }
 
-// Put returns the key's value for writing, until the next change or Freeze. It adds a missing key
-// with the zero value. It does not retain the string.
-func (t *Tree[V]) Put(key string) *V {
+// Put calls write with the key's value, which is zero if it adds the key. write must neither keep the
+// pointer nor use the tree. Put does not retain the string.
+func (t *Tree[V]) Put(key string, write func(*V)) {
 	if t.root == nil {
 		t.root = &page[V]{epoch: t.epoch}
 	}
 	t.root = t.root.mutable(t.epoch)
 
-	value := t.put(t.root, key)
-	if value == nil {
-		root := &branch{epoch: t.epoch}
+	if _, _, ok := t.put(t.root, key, write); !ok {
+		root := &branch{epoch: t.epoch, expiry: t.root.Expiry()}
 		root.insert(0, "", t.root)
-		t.root, value = root, t.put(root, key)
+		t.root = root
+		t.put(root, key, write)
 	}
-	return value
 }
 
-// put is Put below a mutable page. It returns nil if that page needs room first.
-func (t *Tree[V]) put(n node, key string) *V {
-	if b, ok := n.(*branch); ok {
+// put is Put below a mutable page. It returns the value's expiry before and after the write, or false
+// if that page needs room first.
+func (t *Tree[V]) put(n node, key string, write func(*V)) (before, after uint64, ok bool) {
+	if b, isBranch := n.(*branch); isBranch {
 		for {
 			i := childFor(b, key)
-			if value := t.put(mutableChild(b, i), key); value != nil || b.count == pageKeys {
-				return value
+			if before, after, ok = t.put(mutableChild(b, i), key, write); ok {
+				b.expiryChanged(before, after)
+				return before, after, true
+			}
+			if b.count == pageKeys {
+				return 0, 0, false
 			}
 			makeRoom(b, i, key)
 		}
@@ -110,11 +114,16 @@ func (t *Tree[V]) put(n node, key string) *V {
 	i, found := leaf.search(key)
 	if !found {
 		if leaf.count == pageKeys {
-			return nil
+			return 0, 0, false
 		}
 		var zero V
 		leaf.insert(i, key, zero)
 		t.count++
 	}
-	return &leaf.values[i]
+
+	before = leaf.values[i].Expiry()
+	write(&leaf.values[i])
+	after = leaf.values[i].Expiry()
+	leaf.expiryChanged(before, after)
+	return before, after, true
 }

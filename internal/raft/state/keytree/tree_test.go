@@ -1,6 +1,7 @@
 package keytree
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,10 +13,17 @@ import (
 	"pgregory.net/rapid"
 )
 
+// number is a value. Half of all numbers expire, in no order, and several at each time.
+type number int
+
+func (n number) Expiry() uint64 { return uint64(n % 2 * (n * 761 % 307)) }
+
+func setOne(n *number) { *n = 1 }
+
 // modeled is a view, and the map that it must equal.
 type modeled struct {
-	view View[int]
-	want map[string]int
+	view View[number]
+	want map[string]number
 }
 
 // check reads all keys, and up to limit keys in order.
@@ -39,7 +47,7 @@ func (m modeled) check(t rapid.TB, from string, limit int) {
 	slices.Sort(want)
 	want = want[:min(limit, len(want))]
 
-	m.view.Ascend(from, func(key string, value *int) bool {
+	m.view.Ascend(from, func(key string, value *number) bool {
 		if *value != m.want[key] {
 			t.Fatalf("%q is %d, want %d", key, *value, m.want[key])
 		}
@@ -55,21 +63,32 @@ func (m modeled) check(t rapid.TB, from string, limit int) {
 func checkPages(t rapid.TB, n node) (leaves int) {
 	switch p := n.(type) {
 	case *branch:
-		checkUnused(t, p)
+		checkPage(t, p)
 		if p.count < 2 {
 			t.Fatalf("a branch has %d children", p.count)
 		}
 		for _, child := range p.values[:p.count] {
 			leaves += checkPages(t, child)
 		}
-	case *page[int]:
-		checkUnused(t, p)
+	case *page[number]:
+		checkPage(t, p)
 		leaves = 1
 	}
 	return leaves
 }
 
-func checkUnused[V comparable](t rapid.TB, p *page[V]) {
+func checkPage[V interface {
+	comparable
+	Value
+}](t rapid.TB, p *page[V]) {
+	var earliest uint64
+	for _, v := range p.values[:p.count] {
+		earliest = earlier(earliest, v.Expiry())
+	}
+	if p.expiry != earliest {
+		t.Fatalf("a page has the expiry %d, and its values %d", p.expiry, earliest)
+	}
+
 	if unused := p.values[p.count:]; !slices.Equal(unused, make([]V, len(unused))) {
 		t.Fatalf("a page keeps the values %v", unused)
 	}
@@ -95,10 +114,10 @@ func names(n int) []string {
 func TestAgainstMap(t *testing.T) {
 	keys := names(1400)
 	rapid.Check(t, func(t *rapid.T) {
-		var tree Tree[int]
+		var tree Tree[number]
 		var copies []modeled
-		deleted := make(map[*int]int)
-		want, writes := make(map[string]int), 0
+		deleted := make(map[*number]number)
+		want, writes := make(map[string]number), number(0)
 
 		for range rapid.IntRange(2, 8).Draw(t, "runs") {
 			at := rapid.IntRange(0, len(keys)-1).Draw(t, "start")
@@ -116,12 +135,13 @@ func TestAgainstMap(t *testing.T) {
 					continue
 				}
 
-				value := tree.Put(key)
-				if *value != want[key] {
-					t.Fatalf("Put(%q) = %d, want %d", key, *value, want[key])
-				}
-				writes++
-				*value, want[key] = writes, writes
+				tree.Put(key, func(value *number) {
+					if *value != want[key] {
+						t.Fatalf("Put(%q) passes %d, want %d", key, *value, want[key])
+					}
+					writes++
+					*value, want[key] = writes, writes
+				})
 			}
 
 			if rapid.Bool().Draw(t, "delete a range") {
@@ -131,7 +151,7 @@ func TestAgainstMap(t *testing.T) {
 						run = append(run, key)
 					}
 				}
-				tree.DeleteRun(keys[at], len(run), func(key string, value *int) {
+				tree.DeleteRun(keys[at], len(run), func(key string, value *number) {
 					if key != run[0] {
 						t.Fatalf("DeleteRun passes %q, want %q", key, run[0])
 					}
@@ -158,6 +178,30 @@ func TestAgainstMap(t *testing.T) {
 	})
 }
 
+// All releases must delete expired keys in this order: by time, then by name.
+func TestOrderOfExpiry(t *testing.T) {
+	var tree Tree[number]
+	keys := names(30_000)
+	for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(len(keys)) {
+		tree.Put(keys[i], func(value *number) { *value = number(n) })
+	}
+
+	all := tree.Freeze()
+	expiry := func(key string) uint64 { return all.Get(key).Expiry() }
+	keys = slices.DeleteFunc(keys, func(key string) bool { return expiry(key) == 0 })
+	slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(expiry(a), expiry(b)) })
+
+	for _, want := range keys {
+		if got := tree.FirstToExpire(); got != want || tree.Expiry() != expiry(want) {
+			t.Fatalf("%q expires first, at %d; want %q at %d", got, tree.Expiry(), want, expiry(want))
+		}
+		tree.Delete(want)
+	}
+	if tree.Expiry() != 0 {
+		t.Errorf("permanent keys expire at %d", tree.Expiry())
+	}
+}
+
 func TestPagesStayFilled(t *testing.T) {
 	const n = 30_000 // four levels
 	keys, random := names(n), rand.New(rand.NewPCG(1, 2)).Perm(n)
@@ -170,15 +214,15 @@ func TestPagesStayFilled(t *testing.T) {
 		"random":           func(i int) int { return random[i] },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var tree Tree[int]
+			var tree Tree[number]
 			for i := range n {
-				*tree.Put(keys[order(i)]) = 1
+				tree.Put(keys[order(i)], setOne)
 			}
 			if each := n / checkPages(t, tree.root); each < pageKeys*7/10 {
 				t.Errorf("%d keys in a page", each)
 			}
 
-			left := make(map[string]int)
+			left := make(map[string]number)
 			for i := range n {
 				if i%49 == 0 {
 					left[keys[order(i)]] = 1
@@ -195,31 +239,31 @@ func TestPagesStayFilled(t *testing.T) {
 }
 
 func TestRunsLeaveNoSparsePages(t *testing.T) {
-	var tree Tree[int]
+	var tree Tree[number]
 	keys := names(10_000)
 	for _, key := range keys {
-		tree.Put(key)
+		tree.Put(key, setOne)
 	}
 	for i := 0; i < len(keys); i += 100 {
-		tree.DeleteRun(keys[i], 99, func(string, *int) {})
+		tree.DeleteRun(keys[i], 99, func(string, *number) {})
 	}
 	if leaves := checkPages(t, tree.root); tree.Len() != 100 || leaves > 100/minKeys+1 {
 		t.Errorf("%d keys in %d pages", tree.Len(), leaves)
 	}
 
-	tree.DeleteRun("", 100, func(string, *int) {})
+	tree.DeleteRun("", 100, func(string, *number) {})
 	modeled{view: tree.View}.check(t, "", 1)
 }
 
 // This test is for the race detector.
 func TestFrozenCopiesAreReadDuringChanges(t *testing.T) {
-	var tree Tree[int]
+	var tree Tree[number]
 	var readers sync.WaitGroup
 	defer readers.Wait()
 
 	keys := names(2000)
 	for i := range keys {
-		*tree.Put(keys[i*761%len(keys)]) = 1
+		tree.Put(keys[i*761%len(keys)], setOne)
 		tree.Delete(keys[i])
 		if i%100 != 0 {
 			continue
@@ -228,8 +272,8 @@ func TestFrozenCopiesAreReadDuringChanges(t *testing.T) {
 		frozen := tree.Freeze()
 		readers.Go(func() {
 			sum := 0
-			frozen.Ascend("", func(key string, _ *int) bool {
-				sum += *frozen.Get(key)
+			frozen.Ascend("", func(key string, _ *number) bool {
+				sum += int(*frozen.Get(key))
 				return true
 			})
 			if sum != frozen.Len() {

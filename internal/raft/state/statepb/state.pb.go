@@ -91,6 +91,9 @@ const (
 	Op_DELETE        Op_Kind = 1
 	Op_DELETE_PREFIX Op_Kind = 2
 	Op_GET           Op_Kind = 3
+	// From feature level 6 on: adds delta to the key's decimal value. ttl_ms and session apply only
+	// if that creates the key.
+	Op_ADD Op_Kind = 4
 )
 
 // Enum value maps for Op_Kind.
@@ -100,12 +103,14 @@ var (
 		1: "DELETE",
 		2: "DELETE_PREFIX",
 		3: "GET",
+		4: "ADD",
 	}
 	Op_Kind_value = map[string]int32{
 		"SET":           0,
 		"DELETE":        1,
 		"DELETE_PREFIX": 2,
 		"GET":           3,
+		"ADD":           4,
 	}
 )
 
@@ -202,6 +207,7 @@ const (
 	Result_NOT_LISTED        Result_Code = 14 // of Admit
 	Result_NO_MEMBER         Result_Code = 15 // no such Raft ID
 	Result_STALE             Result_Code = 16 // of Registration: revision is the current incarnation
+	Result_OUT_OF_BOUNDS     Result_Code = 17 // of Txn, from feature level 6 on; see counter
 )
 
 // Enum value maps for Result_Code.
@@ -224,6 +230,7 @@ var (
 		14: "NOT_LISTED",
 		15: "NO_MEMBER",
 		16: "STALE",
+		17: "OUT_OF_BOUNDS",
 	}
 	Result_Code_value = map[string]int32{
 		"OK":                0,
@@ -243,6 +250,7 @@ var (
 		"NOT_LISTED":        14,
 		"NO_MEMBER":         15,
 		"STALE":             16,
+		"OUT_OF_BOUNDS":     17,
 	}
 )
 
@@ -325,7 +333,7 @@ func (x Change_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Kind.Descriptor instead.
 func (Change_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{41, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{42, 0}
 }
 
 // Entry is the data of one Raft entry. The leader builds it from the batches that
@@ -1243,12 +1251,15 @@ func (x *Condition) GetFirst() uint64 {
 }
 
 type Op struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          Op_Kind                `protobuf:"varint,1,opt,name=kind,proto3,enum=kith.state.v1.Op_Kind" json:"kind,omitempty"`
-	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"` // or the prefix
-	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	TtlMs         uint64                 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"` // agreed time; 0: the key does not expire
-	Session       uint64                 `protobuf:"varint,5,opt,name=session,proto3" json:"session,omitempty"`          // its end deletes the key; 0: none
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    Op_Kind                `protobuf:"varint,1,opt,name=kind,proto3,enum=kith.state.v1.Op_Kind" json:"kind,omitempty"`
+	Key     string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"` // or the prefix
+	Value   []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	TtlMs   uint64                 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"` // agreed time; 0: the key does not expire
+	Session uint64                 `protobuf:"varint,5,opt,name=session,proto3" json:"session,omitempty"`          // its end deletes the key; 0: none
+	Delta   int64                  `protobuf:"zigzag64,6,opt,name=delta,proto3" json:"delta,omitempty"`
+	// The highest sum if delta is positive, the lowest if it is negative.
+	Bound         *int64 `protobuf:"zigzag64,7,opt,name=bound,proto3,oneof" json:"bound,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1314,6 +1325,20 @@ func (x *Op) GetTtlMs() uint64 {
 func (x *Op) GetSession() uint64 {
 	if x != nil {
 		return x.Session
+	}
+	return 0
+}
+
+func (x *Op) GetDelta() int64 {
+	if x != nil {
+		return x.Delta
+	}
+	return 0
+}
+
+func (x *Op) GetBound() int64 {
+	if x != nil && x.Bound != nil {
+		return *x.Bound
 	}
 	return 0
 }
@@ -2329,6 +2354,7 @@ type Result struct {
 	Failed        uint32                 `protobuf:"varint,9,opt,name=failed,proto3" json:"failed,omitempty"`     // of Txn: number of the first condition that did not hold, from 1; 0: all held
 	Actual        uint64                 `protobuf:"varint,10,opt,name=actual,proto3" json:"actual,omitempty"`    // with CONDITION_FAILED: the revision of the key, event or peers list, or of the prefix's last change; 0 if there is none
 	Member        uint64                 `protobuf:"varint,11,opt,name=member,proto3" json:"member,omitempty"`    // of Admit: the Raft ID
+	Counter       *Counter               `protobuf:"bytes,12,opt,name=counter,proto3" json:"counter,omitempty"`   // with OUT_OF_BOUNDS
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2440,22 +2466,100 @@ func (x *Result) GetMember() uint64 {
 	return 0
 }
 
+func (x *Result) GetCounter() *Counter {
+	if x != nil {
+		return x.Counter
+	}
+	return nil
+}
+
+// Counter is a key as an ADD has found it, and the bound that the sum would have passed.
+type Counter struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value         int64                  `protobuf:"zigzag64,2,opt,name=value,proto3" json:"value,omitempty"`
+	TtlMs         uint64                 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"` // that remains; 0: the key is absent or does not expire
+	Bound         int64                  `protobuf:"zigzag64,4,opt,name=bound,proto3" json:"bound,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Counter) Reset() {
+	*x = Counter{}
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Counter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Counter) ProtoMessage() {}
+
+func (x *Counter) ProtoReflect() protoreflect.Message {
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Counter.ProtoReflect.Descriptor instead.
+func (*Counter) Descriptor() ([]byte, []int) {
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Counter) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Counter) GetValue() int64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *Counter) GetTtlMs() uint64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *Counter) GetBound() int64 {
+	if x != nil {
+		return x.Bound
+	}
+	return 0
+}
+
 // OpResult is the result of one Op of a Txn.
 type OpResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Previous      uint64                 `protobuf:"varint,1,opt,name=previous,proto3" json:"previous,omitempty"` // the key's revision before; 0: absent
 	Deleted       uint64                 `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`   // number of keys deleted
-	Found         bool                   `protobuf:"varint,3,opt,name=found,proto3" json:"found,omitempty"`       // of Get, with the fields below
+	Found         bool                   `protobuf:"varint,3,opt,name=found,proto3" json:"found,omitempty"`       // of GET, with the next three fields
 	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
 	Revision      uint64                 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	Created       uint64                 `protobuf:"varint,6,opt,name=created,proto3" json:"created,omitempty"`
+	Sum           int64                  `protobuf:"zigzag64,7,opt,name=sum,proto3" json:"sum,omitempty"`                // of ADD
+	TtlMs         uint64                 `protobuf:"varint,8,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"` // of ADD: what remains; 0: the key does not expire
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2571,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2584,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OpResult) GetPrevious() uint64 {
@@ -2525,6 +2629,20 @@ func (x *OpResult) GetCreated() uint64 {
 	return 0
 }
 
+func (x *OpResult) GetSum() int64 {
+	if x != nil {
+		return x.Sum
+	}
+	return 0
+}
+
+func (x *OpResult) GetTtlMs() uint64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
 type Snapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A snapshot is a stream of these, each preceded by its length as a varint, in the
@@ -2552,7 +2670,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2564,7 +2682,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2577,7 +2695,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Snapshot) GetPart() isSnapshot_Part {
@@ -2785,7 +2903,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +2915,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +2928,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Header) GetFormat() uint64 {
@@ -2864,7 +2982,7 @@ type Trailer struct {
 
 func (x *Trailer) Reset() {
 	*x = Trailer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +2994,7 @@ func (x *Trailer) String() string {
 func (*Trailer) ProtoMessage() {}
 
 func (x *Trailer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +3007,7 @@ func (x *Trailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trailer.ProtoReflect.Descriptor instead.
 func (*Trailer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Trailer) GetParts() uint64 {
@@ -2919,7 +3037,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2931,7 +3049,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2944,7 +3062,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Cluster) GetId() string {
@@ -3033,7 +3151,7 @@ type Configuration struct {
 
 func (x *Configuration) Reset() {
 	*x = Configuration{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3163,7 @@ func (x *Configuration) String() string {
 func (*Configuration) ProtoMessage() {}
 
 func (x *Configuration) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3176,7 @@ func (x *Configuration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
 func (*Configuration) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Configuration) GetIndex() uint64 {
@@ -3108,7 +3226,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3120,7 +3238,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3133,7 +3251,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Member) GetRaftId() uint64 {
@@ -3178,7 +3296,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3190,7 +3308,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3203,7 +3321,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Item) GetKey() string {
@@ -3258,7 +3376,7 @@ type Queue struct {
 
 func (x *Queue) Reset() {
 	*x = Queue{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3388,7 @@ func (x *Queue) String() string {
 func (*Queue) ProtoMessage() {}
 
 func (x *Queue) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3401,7 @@ func (x *Queue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queue.ProtoReflect.Descriptor instead.
 func (*Queue) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Queue) GetName() *QueueName {
@@ -3317,7 +3435,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3447,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3460,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Slot) GetToken() uint64 {
@@ -3420,7 +3538,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3550,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3563,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Session) GetId() uint64 {
@@ -3486,7 +3604,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[38]
+	mi := &file_kith_state_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3498,7 +3616,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[38]
+	mi := &file_kith_state_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3511,7 +3629,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Event) GetName() string {
@@ -3540,7 +3658,7 @@ type Proposer struct {
 
 func (x *Proposer) Reset() {
 	*x = Proposer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[39]
+	mi := &file_kith_state_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3552,7 +3670,7 @@ func (x *Proposer) String() string {
 func (*Proposer) ProtoMessage() {}
 
 func (x *Proposer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[39]
+	mi := &file_kith_state_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3565,7 +3683,7 @@ func (x *Proposer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposer.ProtoReflect.Descriptor instead.
 func (*Proposer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{39}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Proposer) GetId() uint64 {
@@ -3606,7 +3724,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[40]
+	mi := &file_kith_state_v1_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3736,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[40]
+	mi := &file_kith_state_v1_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3749,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{40}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Answer) GetSeq() uint64 {
@@ -3666,7 +3784,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[41]
+	mi := &file_kith_state_v1_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3678,7 +3796,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[41]
+	mi := &file_kith_state_v1_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3691,7 +3809,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{41}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Change) GetRevision() uint64 {
@@ -3840,19 +3958,23 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\bVALUE_IS\x10\x02\x12\x0e\n" +
 	"\n" +
 	"SLOT_HOLDS\x10\x03\x12\x14\n" +
-	"\x10PREFIX_UNCHANGED\x10\x04\"\xc2\x01\n" +
+	"\x10PREFIX_UNCHANGED\x10\x04\"\x86\x02\n" +
 	"\x02Op\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.kith.state.v1.Op.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x15\n" +
 	"\x06ttl_ms\x18\x04 \x01(\x04R\x05ttlMs\x12\x18\n" +
-	"\asession\x18\x05 \x01(\x04R\asession\"7\n" +
+	"\asession\x18\x05 \x01(\x04R\asession\x12\x14\n" +
+	"\x05delta\x18\x06 \x01(\x12R\x05delta\x12\x19\n" +
+	"\x05bound\x18\a \x01(\x12H\x00R\x05bound\x88\x01\x01\"@\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03SET\x10\x00\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x01\x12\x11\n" +
 	"\rDELETE_PREFIX\x10\x02\x12\a\n" +
-	"\x03GET\x10\x03\";\n" +
+	"\x03GET\x10\x03\x12\a\n" +
+	"\x03ADD\x10\x04B\b\n" +
+	"\x06_bound\";\n" +
 	"\x04Fire\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vif_revision\x18\x02 \x01(\x04R\n" +
@@ -3933,7 +4055,7 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	" \x01(\x04R\bminTtlMs\x12\x1c\n" +
 	"\n" +
 	"max_ttl_ms\x18\v \x01(\x04R\bmaxTtlMs\x12\x16\n" +
-	"\x06events\x18\f \x01(\x04R\x06events\"\xe0\x04\n" +
+	"\x06events\x18\f \x01(\x04R\x06events\"\xa5\x05\n" +
 	"\x06Result\x12.\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1a.kith.state.v1.Result.CodeR\x04code\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12)\n" +
@@ -3946,7 +4068,8 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\x06failed\x18\t \x01(\rR\x06failed\x12\x16\n" +
 	"\x06actual\x18\n" +
 	" \x01(\x04R\x06actual\x12\x16\n" +
-	"\x06member\x18\v \x01(\x04R\x06member\"\x89\x02\n" +
+	"\x06member\x18\v \x01(\x04R\x06member\x120\n" +
+	"\acounter\x18\f \x01(\v2\x16.kith.state.v1.CounterR\acounter\"\x9c\x02\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x14\n" +
 	"\x10CONDITION_FAILED\x10\x01\x12\v\n" +
@@ -3968,14 +4091,22 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\n" +
 	"NOT_LISTED\x10\x0e\x12\r\n" +
 	"\tNO_MEMBER\x10\x0f\x12\t\n" +
-	"\x05STALE\x10\x10\"\xa2\x01\n" +
+	"\x05STALE\x10\x10\x12\x11\n" +
+	"\rOUT_OF_BOUNDS\x10\x11\"^\n" +
+	"\aCounter\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x12R\x05value\x12\x15\n" +
+	"\x06ttl_ms\x18\x03 \x01(\x04R\x05ttlMs\x12\x14\n" +
+	"\x05bound\x18\x04 \x01(\x12R\x05bound\"\xcb\x01\n" +
 	"\bOpResult\x12\x1a\n" +
 	"\bprevious\x18\x01 \x01(\x04R\bprevious\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\x04R\adeleted\x12\x14\n" +
 	"\x05found\x18\x03 \x01(\bR\x05found\x12\x14\n" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x18\n" +
-	"\acreated\x18\x06 \x01(\x04R\acreated\"\xe1\x04\n" +
+	"\acreated\x18\x06 \x01(\x04R\acreated\x12\x10\n" +
+	"\x03sum\x18\a \x01(\x12R\x03sum\x12\x15\n" +
+	"\x06ttl_ms\x18\b \x01(\x04R\x05ttlMs\"\xe1\x04\n" +
 	"\bSnapshot\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x15.kith.state.v1.HeaderH\x00R\x06header\x122\n" +
 	"\acluster\x18\x02 \x01(\v2\x16.kith.state.v1.ClusterH\x00R\acluster\x125\n" +
@@ -4094,7 +4225,7 @@ func file_kith_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_kith_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_kith_state_v1_state_proto_goTypes = []any{
 	(Condition_Test)(0),       // 0: kith.state.v1.Condition.Test
 	(Op_Kind)(0),              // 1: kith.state.v1.Op.Kind
@@ -4128,28 +4259,29 @@ var file_kith_state_v1_state_proto_goTypes = []any{
 	(*SetRefusalsForged)(nil), // 29: kith.state.v1.SetRefusalsForged
 	(*Limits)(nil),            // 30: kith.state.v1.Limits
 	(*Result)(nil),            // 31: kith.state.v1.Result
-	(*OpResult)(nil),          // 32: kith.state.v1.OpResult
-	(*Snapshot)(nil),          // 33: kith.state.v1.Snapshot
-	(*Header)(nil),            // 34: kith.state.v1.Header
-	(*Trailer)(nil),           // 35: kith.state.v1.Trailer
-	(*Cluster)(nil),           // 36: kith.state.v1.Cluster
-	(*Configuration)(nil),     // 37: kith.state.v1.Configuration
-	(*Member)(nil),            // 38: kith.state.v1.Member
-	(*Item)(nil),              // 39: kith.state.v1.Item
-	(*Queue)(nil),             // 40: kith.state.v1.Queue
-	(*Slot)(nil),              // 41: kith.state.v1.Slot
-	(*Session)(nil),           // 42: kith.state.v1.Session
-	(*Event)(nil),             // 43: kith.state.v1.Event
-	(*Proposer)(nil),          // 44: kith.state.v1.Proposer
-	(*Answer)(nil),            // 45: kith.state.v1.Answer
-	(*Change)(nil),            // 46: kith.state.v1.Change
+	(*Counter)(nil),           // 32: kith.state.v1.Counter
+	(*OpResult)(nil),          // 33: kith.state.v1.OpResult
+	(*Snapshot)(nil),          // 34: kith.state.v1.Snapshot
+	(*Header)(nil),            // 35: kith.state.v1.Header
+	(*Trailer)(nil),           // 36: kith.state.v1.Trailer
+	(*Cluster)(nil),           // 37: kith.state.v1.Cluster
+	(*Configuration)(nil),     // 38: kith.state.v1.Configuration
+	(*Member)(nil),            // 39: kith.state.v1.Member
+	(*Item)(nil),              // 40: kith.state.v1.Item
+	(*Queue)(nil),             // 41: kith.state.v1.Queue
+	(*Slot)(nil),              // 42: kith.state.v1.Slot
+	(*Session)(nil),           // 43: kith.state.v1.Session
+	(*Event)(nil),             // 44: kith.state.v1.Event
+	(*Proposer)(nil),          // 45: kith.state.v1.Proposer
+	(*Answer)(nil),            // 46: kith.state.v1.Answer
+	(*Change)(nil),            // 47: kith.state.v1.Change
 }
 var file_kith_state_v1_state_proto_depIdxs = []int32{
 	7,  // 0: kith.state.v1.Entry.batches:type_name -> kith.state.v1.Batch
 	6,  // 1: kith.state.v1.Entry.import:type_name -> kith.state.v1.Import
 	30, // 2: kith.state.v1.Import.limits:type_name -> kith.state.v1.Limits
-	39, // 3: kith.state.v1.Import.items:type_name -> kith.state.v1.Item
-	43, // 4: kith.state.v1.Import.events:type_name -> kith.state.v1.Event
+	40, // 3: kith.state.v1.Import.items:type_name -> kith.state.v1.Item
+	44, // 4: kith.state.v1.Import.events:type_name -> kith.state.v1.Event
 	11, // 5: kith.state.v1.Batch.commands:type_name -> kith.state.v1.Command
 	8,  // 6: kith.state.v1.Batch.registration:type_name -> kith.state.v1.Registration
 	9,  // 7: kith.state.v1.Registration.observer:type_name -> kith.state.v1.Observer
@@ -4182,33 +4314,34 @@ var file_kith_state_v1_state_proto_depIdxs = []int32{
 	26, // 34: kith.state.v1.SetPeers.peers:type_name -> kith.state.v1.Peer
 	30, // 35: kith.state.v1.SetLimits.limits:type_name -> kith.state.v1.Limits
 	3,  // 36: kith.state.v1.Result.code:type_name -> kith.state.v1.Result.Code
-	32, // 37: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
-	41, // 38: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
-	34, // 39: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
-	36, // 40: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
-	9,  // 41: kith.state.v1.Snapshot.observer:type_name -> kith.state.v1.Observer
-	42, // 42: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
-	39, // 43: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
-	40, // 44: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
-	41, // 45: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
-	43, // 46: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
-	44, // 47: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
-	45, // 48: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
-	46, // 49: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
-	35, // 50: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
-	38, // 51: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
-	30, // 52: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
-	37, // 53: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
-	26, // 54: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
-	19, // 55: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
-	31, // 56: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
-	4,  // 57: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
-	2,  // 58: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	33, // 37: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
+	42, // 38: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
+	32, // 39: kith.state.v1.Result.counter:type_name -> kith.state.v1.Counter
+	35, // 40: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
+	37, // 41: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
+	9,  // 42: kith.state.v1.Snapshot.observer:type_name -> kith.state.v1.Observer
+	43, // 43: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
+	40, // 44: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
+	41, // 45: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
+	42, // 46: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
+	44, // 47: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
+	45, // 48: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
+	46, // 49: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
+	47, // 50: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
+	36, // 51: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
+	39, // 52: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
+	30, // 53: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
+	38, // 54: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
+	26, // 55: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
+	19, // 56: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
+	31, // 57: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
+	4,  // 58: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
+	2,  // 59: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_kith_state_v1_state_proto_init() }
@@ -4233,7 +4366,8 @@ func file_kith_state_v1_state_proto_init() {
 		(*Command_RemoveObservers)(nil),
 		(*Command_SetSessionTtl)(nil),
 	}
-	file_kith_state_v1_state_proto_msgTypes[28].OneofWrappers = []any{
+	file_kith_state_v1_state_proto_msgTypes[9].OneofWrappers = []any{}
+	file_kith_state_v1_state_proto_msgTypes[29].OneofWrappers = []any{
 		(*Snapshot_Header)(nil),
 		(*Snapshot_Cluster)(nil),
 		(*Snapshot_Observer)(nil),
@@ -4253,7 +4387,7 @@ func file_kith_state_v1_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kith_state_v1_state_proto_rawDesc), len(file_kith_state_v1_state_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,75 @@
+package state
+
+import (
+	"strconv"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// maxCounterBytes is the length of the lowest int64.
+const maxCounterBytes = len("-9223372036854775808")
+
+func isAdd(op *statepb.Op) bool { return op.Kind == statepb.Op_ADD }
+
+// counterValue returns the number in a key, which is 0 if that is absent, or false if the key has
+// another value.
+func counterValue(item *Item) (value int64, ok bool) {
+	if !item.exists() {
+		return 0, true
+	}
+	if len(item.Value) > maxCounterBytes {
+		return 0, false
+	}
+	value, err := strconv.ParseInt(string(item.Value), 10, 64)
+	return value, err == nil
+}
+
+// expireCounters deletes the expired keys to which t may add, ahead of their turn in expireKeys. So
+// its conditions, its operations and watches all see that such a key has ended.
+func (m *Machine) expireCounters(t *statepb.Txn) {
+	if !m.hasPassed(m.items.Expiry()) {
+		return
+	}
+
+	for _, ops := range [2][]*statepb.Op{t.Then, t.Otherwise} {
+		for _, op := range ops {
+			if !isAdd(op) {
+				continue
+			}
+			if item, _ := m.Get(op.Key); m.hasPassed(item.Expires) {
+				m.nextRevision()
+				m.expire(op.Key)
+			}
+		}
+	}
+}
+
+// add adds to the number in a key, or returns why it refuses to. A key that exists keeps its lifetime.
+func (t *txnRun) add(op *statepb.Op, result *opResult) (refused *statepb.Result) {
+	old, exists := t.Get(op.Key)
+	value, ok := counterValue(&old)
+	if !ok {
+		return t.refuse(statepb.Result_INVALID, "the value of %q is not a decimal integer of 64 bits", op.Key)
+	}
+
+	sum := value + op.Delta
+	overflows := (sum > value) != (op.Delta > 0)
+	switch {
+	case op.Bound != nil && (overflows || op.Delta > 0 && sum > *op.Bound || op.Delta < 0 && sum < *op.Bound):
+		found := &statepb.Counter{Key: op.Key, Value: value, TtlMs: t.ttlOf(&old), Bound: *op.Bound}
+		return &statepb.Result{Code: statepb.Result_OUT_OF_BOUNDS, Revision: t.revision, Counter: found}
+	case overflows:
+		return t.refuse(statepb.Result_INVALID, "%q is %d: adding %d would overflow 64 bits", op.Key, value, op.Delta)
+	}
+
+	now := t.newItem(op)
+	now.Value = strconv.AppendInt(nil, sum, 10)
+	if exists {
+		now.Expires, now.Session = old.Expires, old.Session
+	}
+	result.previous, result.sum, result.ttl = t.set(now), sum, t.ttlOf(now)
+	return nil
+}
+
+// ttlOf returns the milliseconds that remain of an item that has not expired, 0 if it never does.
+func (m *Machine) ttlOf(item *Item) uint64 { return max(item.Expires, m.time) - m.time }
