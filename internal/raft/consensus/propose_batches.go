@@ -125,10 +125,9 @@ func isRegistration(batch []byte) bool { return len(batch) == 0 || batch[0] != 1
 // proposeEntry proposes an entry with the given batches, the agreed time, and the sessions that
 // end, which only a leader may decide (S7). It returns false if raft refuses it.
 func (l *leader) proposeEntry(batches [][]byte) bool {
-	var now uint64
-	if l.termCommitted {
-		now = l.agreedTime.now(l.clock())
-	}
+	// The first entries of a term need the time, too: their TTLs would otherwise count from the last
+	// entry before. An estimate that is behind does no harm, because agreed time never goes back.
+	now := l.agreedTime.now(l.clock())
 
 	size := 64
 	for _, b := range batches {
