@@ -44,6 +44,11 @@ func (f *Fenced) Set(ctx context.Context, key string, value []byte, o WriteOptio
 	return f.c.revision(ctx, f.fence(o.set(key, value)))
 }
 
+// Add is [Client.Add] with the fences.
+func (f *Fenced) Add(ctx context.Context, key string, delta int64, o AddOptions) (kv.AddResult, error) {
+	return f.c.add(ctx, f.fence(o.add(key, delta)))
+}
+
 // Delete is [Client.Delete] with the fences.
 func (f *Fenced) Delete(ctx context.Context, key string, o WriteOptions) (kv.Revision, error) {
 	return f.c.revision(ctx, f.fence(o.delete(key)))

@@ -3,6 +3,8 @@ package client
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -61,6 +63,32 @@ func (v *Value) UnmarshalJSON(data []byte) error {
 	}
 
 	*v = *b.Base64
+	return nil
+}
+
+// Int64 is an integer that JSON has as a decimal string, because many readers keep only 53 bits of a
+// number. It decodes both, without loss.
+type Int64 int64
+
+// MarshalJSON encodes n as a string.
+func (n Int64) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, `"%d"`, n), nil }
+
+// UnmarshalJSON decodes a string or a number. null leaves n as it is.
+func (n *Int64) UnmarshalJSON(data []byte) error {
+	if string(data) == "null" {
+		return nil
+	}
+
+	text, quoted := plainString(data)
+	if !quoted {
+		text = data
+	}
+	value, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil {
+		return fmt.Errorf("%.40s is not an integer of 64 bits", data)
+	}
+
+	*n = Int64(value)
 	return nil
 }
 

@@ -413,6 +413,8 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 	switch {
 	case p.Holder != nil:
 		failed.Err = &HeldError{Lock: r.name, Holder: *p.Holder}
+	case p.Counter != nil:
+		failed.Err = p.Counter.Decode()
 	case p.Reason == httpwire.ReasonHandler:
 		failed.Err = &transport.RemoteError{Code: p.Code, Text: p.Error}
 	case p.Reason == httpwire.ReasonConflict && r.method != "":

@@ -50,7 +50,7 @@ func IfUnchanged(prefix string, since kv.Revision) TxnCondition {
 	return TxnCondition{Prefix: &prefix, UnchangedSince: &since}
 }
 
-// TxnOp is an operation: exactly one of Put, Delete, DeletePrefix and Get is set.
+// TxnOp is an operation: exactly one of Put, Delete, DeletePrefix, Get and Add is set.
 type TxnOp struct {
 	// Put is a key to write, with Value and, if it is not 0, TTL.
 	Put   *string `json:"put,omitempty"`
@@ -61,6 +61,12 @@ type TxnOp struct {
 	DeletePrefix *string `json:"delete_prefix,omitempty"`
 	// Get is a key to read.
 	Get *string `json:"get,omitempty"`
+	// Add is a key to which Delta is added, as by [kv.OpAdd]. Delta is required. TTL, AtMost and AtLeast
+	// are as in [AddOptions].
+	Add     *string `json:"add,omitempty"`
+	Delta   *Int64  `json:"delta,omitempty"`
+	AtMost  *Int64  `json:"at_most,omitempty"`
+	AtLeast *Int64  `json:"at_least,omitempty"`
 }
 
 // TxnResult is the reply to POST /txn. Its fields mean the same as those of [kv.TxnResult].
@@ -100,10 +106,15 @@ type TxnOpResult struct {
 	Revision kv.Revision `json:"revision,omitzero"`
 	// Created is the revision at which that key was created.
 	Created kv.Revision `json:"created,omitzero"`
+	// Sum is the value after an Add, nil for other operations.
+	Sum *Int64 `json:"sum,omitempty"`
+	// TTL is the time until the key of an Add expires, 0 if it does not.
+	TTL Millis `json:"ttl_ms,omitzero"`
 }
 
 // Commit applies a transaction. It is not an error if a condition does not hold: see
-// TxnResult.Succeeded and TxnResult.Failed.
+// TxnResult.Succeeded and TxnResult.Failed. If a bound refuses an Add, nothing is applied, and the
+// error contains a [*kv.BoundError].
 func (c *Client) Commit(ctx context.Context, t Txn) (result TxnResult, err error) {
 	return c.commit(ctx, txnRequest(t))
 }

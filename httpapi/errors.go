@@ -76,6 +76,9 @@ func encodeError(err error) (code int, p problem) {
 	if _, ok := errors.AsType[*kv.ConflictError](err); ok {
 		code, p.Reason = http.StatusPreconditionFailed, httpwire.ReasonConflict
 	}
+	if bound, ok := errors.AsType[*kv.BoundError](err); ok {
+		code, p.Reason, p.Counter = http.StatusConflict, httpwire.ReasonBound, httpwire.NewCounter(bound)
+	}
 	if _, ok := errors.AsType[*backend.LimitError](err); ok {
 		code, p.Reason = http.StatusConflict, "limit"
 	}

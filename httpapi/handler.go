@@ -234,7 +234,7 @@ func routes() []route {
 		{"/leader", []string{post}, "transfers leadership to another voter", (*Handler).leader},
 		{"/backup", []string{get}, "a copy of the replicated state, for kith restore", (*Handler).backup},
 		{"/data", []string{get, head, del}, "the names of the keys; DELETE deletes those with a prefix, or with all=true all", (*Handler).keys},
-		{"/data/{key}", []string{get, head, post, put, del}, "the raw value of a key", (*Handler).key},
+		{"/data/{key}", []string{get, head, post, put, del}, "the raw value of a key; POST with add=N adds to a counter", (*Handler).key},
 		{"/watches", []string{get}, "with Accept: text/event-stream, every change of the keys", (*Handler).watchKeys},
 		{"/watches/{key}", []string{get, post}, "GET waits for the next change of a key, lock, group or event; POST fires an event", (*Handler).watchKey},
 		{"/locks", read, "the locks that are held, with their first holders and waiters", (*Handler).locks},

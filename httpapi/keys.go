@@ -144,7 +144,15 @@ func (h *Handler) store(p *parameters) *kv.Store {
 }
 
 func (h *Handler) setKey(w http.ResponseWriter, r *http.Request) error {
-	p := parse(r, "rev", "if-rev", "absent", httpwire.FenceParameter, "ttl", "timeout")
+	p := parse(r, "rev", "if-rev", "absent", httpwire.FenceParameter, "ttl", "timeout",
+		httpwire.AddParameter, httpwire.AtMostParameter, httpwire.AtLeastParameter)
+	if p.values.Has(httpwire.AddParameter) {
+		return h.addToKey(w, r, p)
+	}
+	if p.values.Has(httpwire.AtMostParameter) || p.values.Has(httpwire.AtLeastParameter) {
+		p.fail("at-most and at-least belong to add")
+	}
+
 	var options []kv.SetOption
 	for _, c := range p.conditions() {
 		options = append(options, c)

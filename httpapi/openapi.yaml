@@ -391,14 +391,14 @@ paths:
       tags: [keys]
       operationId: setKey
       summary: Write a key
-      parameters: &write
+      parameters:
         - $ref: '#/components/parameters/IfHeld'
         - $ref: '#/components/parameters/IfRevision'
         - $ref: '#/components/parameters/Absent'
         - $ref: '#/components/parameters/TTL'
         - $ref: '#/components/parameters/NextRevision'
       requestBody: {$ref: '#/components/requestBodies/Value'}
-      responses: &written
+      responses:
         '200': {$ref: '#/components/responses/Changed'}
         '412': {$ref: '#/components/responses/Conflict'}
         '413': {$ref: '#/components/responses/TooLarge'}
@@ -407,10 +407,35 @@ paths:
     post:
       tags: [keys]
       operationId: postKey
-      summary: The same as PUT
-      parameters: *write
+      summary: Write a key as PUT does, or add to a counter
+      description: |
+        With `add`, there is no body. The value of the key is a decimal integer of 64 bits, and a key that does not exist counts as 0. Another value, or an
+        overflow, is `invalid`. `ttl` applies only if the request creates the key. After an unknown outcome, a retry may count twice.
+
+        The first `add` raises the cluster to feature level 6. It is `invalid` while any node runs release 0.9.0 or an earlier one.
+      parameters:
+        - $ref: '#/components/parameters/IfHeld'
+        - $ref: '#/components/parameters/IfRevision'
+        - $ref: '#/components/parameters/Absent'
+        - $ref: '#/components/parameters/TTL'
+        - $ref: '#/components/parameters/NextRevision'
+        - {name: add, in: query, description: 'Add this number, which may be negative, to the value.', schema: {type: integer, format: int64}}
+        - {name: at-most, in: query, description: 'With `add`: refuse an increase to more than this sum.', schema: {type: integer, format: int64}}
+        - {name: at-least, in: query, description: 'With `add`: refuse a decrease to less than this sum.', schema: {type: integer, format: int64}}
       requestBody: {$ref: '#/components/requestBodies/Value'}
-      responses: *written
+      responses:
+        '200':
+          description: The change was made. Only the reply to `add` has a body.
+          headers:
+            X-Revision: {$ref: '#/components/headers/Revision'}
+          content: {application/json: {schema: {$ref: '#/components/schemas/AddResult'}}}
+        '409': &outOfBounds
+          description: The sum of an `add` would pass a bound (`bound`); see `counter`. Nothing was changed.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
+        '412': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '507': {$ref: '#/components/responses/Quota'}
+        default: {$ref: '#/components/responses/Error'}
     delete:
       tags: [keys]
       operationId: deleteKey
@@ -447,6 +472,7 @@ paths:
             X-Revision: {$ref: '#/components/headers/Revision'}
           content: {application/json: {schema: {$ref: '#/components/schemas/TxnResult'}}}
         '400': {$ref: '#/components/responses/Invalid'}
+        '409': *outOfBounds
         '412': {$ref: '#/components/responses/Fenced'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '507': {$ref: '#/components/responses/Quota'}
@@ -1187,7 +1213,7 @@ components:
         | 404 | no such path, no such peer, no handler, no workers |
         | 405 | the path does not support this method |
         | 408 | timeout, timed out |
-        | 409 | taken, limit, revoked, not held, handled, count, forgotten |
+        | 409 | taken, limit, revoked, not held, handled, count, forgotten, bound |
         | 412 | conflict, fenced |
         | 413 | too large |
         | 423 | held |
@@ -1213,6 +1239,7 @@ components:
         outcome: {type: string, description: '`not done`, `done`, or `unknown`: then the change may still be made, and a retry may make it twice.'}
         code: {type: string, description: The code of an error that a function has returned}
         holder: {$ref: '#/components/schemas/Slot'}
+        counter: {$ref: '#/components/schemas/Counter'}
       example: {error: 'conflict: the key is at revision 7', reason: conflict, outcome: not done}
     StreamEnd:
       description: The data of the last event of each event stream, `end`
@@ -1802,16 +1829,42 @@ components:
         exists: {type: boolean, description: Whether the key must exist}
         value: {$ref: '#/components/schemas/Value'}
       additionalProperties: false
+    Int64:
+      description: An integer of 64 bits. Replies have a string, because many readers of JSON round large numbers. Requests may have either.
+      oneOf:
+        - {type: string, pattern: '^-?[0-9]+$'}
+        - {type: integer, format: int64}
+      example: '17'
+    AddResult:
+      type: object
+      required: [sum, revision]
+      properties:
+        sum: {$ref: '#/components/schemas/Int64'}
+        revision: {type: integer, format: int64, description: The revision of the change}
+        ttl_ms: {type: integer, format: int64, description: 'The milliseconds until the key expires, missing if it does not'}
+    Counter:
+      description: A key as a refused `add` has found it, and the bound that the sum would have passed
+      type: object
+      required: [key, value, bound]
+      properties:
+        key: {type: string}
+        value: {$ref: '#/components/schemas/Int64'}
+        ttl_ms: {type: integer, format: int64, description: 'The milliseconds until the key expires, missing if it does not'}
+        bound: {$ref: '#/components/schemas/Int64'}
     TxnOp:
-      description: One of `put`, `delete`, `delete_prefix` and `get`
+      description: One of `put`, `delete`, `delete_prefix`, `get` and `add`
       type: object
       properties:
         put: {type: string, description: A key to write}
         value: {$ref: '#/components/schemas/Value'}
-        ttl_ms: {type: number, format: double, description: 'With `put`: the milliseconds until the key expires'}
+        ttl_ms: {type: number, format: double, description: 'With `put`, or an `add` that creates the key: the milliseconds until the key expires'}
         delete: {type: string, description: A key to delete}
         delete_prefix: {type: string, minLength: 1, description: A prefix of keys to delete}
         get: {type: string, description: A key to read}
+        add: {type: string, description: 'A key to which `delta` is added, as by `POST /data/{key}`. If that is refused, neither branch is applied.'}
+        delta: {$ref: '#/components/schemas/Int64'}
+        at_most: {$ref: '#/components/schemas/Int64'}
+        at_least: {$ref: '#/components/schemas/Int64'}
       additionalProperties: false
     TxnResult:
       type: object
@@ -1832,8 +1885,10 @@ components:
     TxnOpResult:
       type: object
       properties:
-        previous: {type: integer, format: int64, description: 'The revision of the key before `put` or `delete`, missing if it did not exist'}
+        previous: {type: integer, format: int64, description: 'The revision of the key before `put`, `add` or `delete`, missing if it did not exist'}
         deleted: {type: integer, description: The number of deleted keys}
+        sum: {$ref: '#/components/schemas/Int64'}
+        ttl_ms: {type: number, format: double, description: 'With the `sum` of an `add`: the milliseconds until the key expires'}
         found: {type: boolean, description: Whether the key of `get` exists. The fields below belong to it.}
         value: {$ref: '#/components/schemas/Value'}
         revision: {type: integer, format: int64}

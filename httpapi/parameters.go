@@ -74,6 +74,11 @@ func (p *parameters) number(name string) uint64 {
 	return parameter(p, name, "a whole number", func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 64) })
 }
 
+// integer is number with a sign.
+func (p *parameters) integer(name string) int64 {
+	return parameter(p, name, "an integer of 64 bits", func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) })
+}
+
 func (p *parameters) flag(name string) bool {
 	return parameter(p, name, "true or false", strconv.ParseBool)
 }

@@ -91,7 +91,9 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 		Results:   make([]TxnOpResult, len(result.Results)),
 	}
 
+	applied := t.Then
 	if f := result.Failed; f != nil { // a fence that does not hold is an error
+		applied = t.Else
 		answer.Failed = &client.FailedCondition{Index: f.Index - len(fences), Actual: f.Actual, Text: f.String()}
 	}
 
@@ -106,6 +108,9 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 
 		if op.Found {
 			answer.Results[i].Value = (*Value)(&op.Value)
+		}
+		if applied[i].Add != nil {
+			answer.Results[i].Sum, answer.Results[i].TTL = new(client.Int64(op.Sum)), client.Millis(op.TTL)
 		}
 	}
 
@@ -207,6 +212,13 @@ func buildCondition(c TxnCondition) (kv.Condition, error) {
 }
 
 func buildOp(o TxnOp) (kv.Op, error) {
+	if o.Add != nil {
+		return buildAdd(o)
+	}
+	if o.Delta != nil || o.AtMost != nil || o.AtLeast != nil {
+		return kv.Op{}, errors.New("delta, at_most and at_least belong to add")
+	}
+
 	var built []kv.Op
 	if o.Put != nil {
 		if o.Value == nil {
@@ -239,7 +251,7 @@ func buildOp(o TxnOp) (kv.Op, error) {
 		built = append(built, kv.OpGet(*o.Get))
 	}
 	if len(built) != 1 {
-		return kv.Op{}, errors.New("give one of put, delete, delete_prefix and get")
+		return kv.Op{}, errors.New("give one of put, delete, delete_prefix, get and add")
 	}
 	return built[0], nil
 }

@@ -89,12 +89,13 @@ var errInterrupted = &exitError{exitInterrupted, errors.New("interrupted")}
 // codeOf returns the exit code for an error that has none. What became of a change is more important than why.
 func codeOf(err error) int {
 	_, conflict := errors.AsType[*kv.ConflictError](err)
+	_, bound := errors.AsType[*kv.BoundError](err)
 	_, unreachable := errors.AsType[*client.UnreachableError](err)
 	_, invalid := errors.AsType[*peers.InvalidError](err)
 	switch {
 	case errors.Is(err, kith.ErrUnknown):
 		return exitUnknown
-	case conflict:
+	case conflict, bound:
 		return exitConflict
 	case unreachable, errors.Is(err, client.ErrStreamEnded):
 		return exitUnreachable

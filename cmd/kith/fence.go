@@ -27,6 +27,7 @@ the first N) or shard:SET/INDEX:TOKEN.`
 // keyWriter is a *client.Client or a *client.Fenced.
 type keyWriter interface {
 	Set(ctx context.Context, key string, value []byte, o client.WriteOptions) (kv.Revision, error)
+	Add(ctx context.Context, key string, delta int64, o client.AddOptions) (kv.AddResult, error)
 	Delete(ctx context.Context, key string, o client.WriteOptions) (kv.Revision, error)
 	DeletePrefix(ctx context.Context, prefix string) (int, kv.Revision, error)
 	Commit(ctx context.Context, t client.Txn) (client.TxnResult, error)

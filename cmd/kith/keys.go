@@ -15,6 +15,8 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
+var errZeroTTL = usageError(errors.New("--ttl must be longer than 0; leave it out for a key that stays"))
+
 // changed is what a command that makes or awaits a change prints with --json.
 type changed struct {
 	Key      string      `json:"key,omitempty"`
@@ -129,7 +131,7 @@ begins with a dash follows "--".
 		}
 		options.TTL = ttl
 		if f.Changed("ttl") && ttl == 0 {
-			return usageError(errors.New("--ttl must be longer than 0; leave it out for a key that stays"))
+			return errZeroTTL
 		}
 		var value []byte
 		if len(args) == 2 {
@@ -250,7 +252,9 @@ the condition.
 Conditions: {"key": K, "revision": N} (0: no such key), {"key": K, "exists": true},
 {"key": K, "value": V}, {"prefix": P, "unchanged_since": N}, {"held": FENCE}.
 Operations: {"put": K, "value": V, "ttl_ms": N}, {"delete": K}, {"delete_prefix": P},
-{"get": K}. A value is a string, or {"base64": "…"}.
+{"get": K}, {"add": K, "delta": N, "at_most": N, "at_least": N, "ttl_ms": N}. A value is
+a string, or {"base64": "…"}. If a bound refuses an add, nothing is applied, and the exit
+code is 7.
 
 ` + fenceHelp + ` The flags guard both "then" and "else".`,
 		Example: `  kith txn <<'END'

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith"
 	kithclient "github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/service"
@@ -211,6 +212,8 @@ var documentedTypes = map[string][]any{
 	"TxnOpResult":   {httpapi.TxnOpResult{}},
 	"TxnResult":     {httpapi.TxnResult{}},
 
+	"AddResult":       {httpwire.AddResult{}},
+	"Counter":         {httpwire.Counter{}},
 	"FailedCondition": {kithclient.FailedCondition{}},
 }
 

@@ -15,6 +15,7 @@ import (
 
 // Reasons that the client turns into errors with more than a text.
 const (
+	ReasonBound    = "bound"
 	ReasonConflict = "conflict"
 	ReasonHandler  = "handler"
 	ReasonTimeout  = "timeout"
@@ -40,6 +41,8 @@ type Problem struct {
 	Reason  string `json:"reason,omitempty"`
 	Outcome string `json:"outcome,omitempty"`
 	Code    string `json:"code,omitempty"` // of a handler's error
+
+	Counter *Counter `json:"counter,omitempty"` // with ReasonBound
 }
 
 // ReplyErrors are the errors that both sides know, each with the reason and the HTTP status
