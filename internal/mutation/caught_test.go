@@ -30,6 +30,8 @@ var detections = []struct {
 	{ReadLocally, "./tests/cluster", "^TestNoStaleReadsFromDeposedLeader$", nil},
 	{LeaseRead, "./tests/cluster", "^TestNoStaleReadsFromDeposedLeader$", nil},
 	{ApplyTwice, "./tests/faults", "^TestRandomFaults$", untilCaught},
+	{AddTwice, "./tests/faults", "^TestRandomFaults$", untilCaught},
+	{ForgetSums, "./internal/raft/state", "^TestRepeatedAddReturnsFirstResult$", nil},
 	{SendWithdrawn, "./tests/faults", "^TestWithdrawnWritesAreNotDone$", nil},
 	{OvertakeOwnWrite, "./internal/raft/consensus", "^TestLeaderKeepsOrderOfEachNode$", nil},
 	{ForgetVote, "./internal/raft/consensus", "^TestOneVotePerTerm$", nil},

@@ -28,5 +28,5 @@
 //
 // The values that a history writes to one key must differ: the checkers recognise a write by
 // its value. Keys that disappear by themselves (a TTL, the end of a session) are recorded as a
-// Delete that never returns, called when that can first happen.
+// Delete that never returns, called when that can first happen. Additions have a model of their own: see [Counter].
 package check

@@ -47,6 +47,7 @@ func TestMixedFleet(t *testing.T) {
 	t.Run("workers", testMixedWorkers)
 	t.Run("journals", testMixedJournals)
 	t.Run("forwarding", testMixedForwarding)
+	t.Run("counters", testMixedCounters)
 }
 
 // testFleetUpgrade upgrades voters and observers one by one. After each step, functions, shards and

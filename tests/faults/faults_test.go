@@ -14,7 +14,7 @@ import (
 	"github.com/kith-go/kith/tests/sim"
 )
 
-// TestRandomFaults runs clients that write, read and hold locks, while nodes are killed, lose power, are paused and
+// TestRandomFaults runs clients that write, read, count and hold locks, while nodes are killed, lose power, are paused and
 // partitioned, lose their disks, leave the peers list for a while and have wrong clocks, while firewalls reject and
 // proxies die, and checks the results.
 // Nodes also half work. After that, a half failure or a strain lasts long enough to count its harm.
@@ -57,6 +57,8 @@ func randomFaults(t *testing.T, seed uint64) {
 		wg.Go(func() {
 			work.Run(ctx, h, func(i int) check.Client { return nodeClient{running(names[i%len(names)])} })
 		})
+		counter := &check.Counter{Key: "counter"}
+		wg.Go(func() { runAdders(ctx, counter, c, names, seed) })
 		queuers := &queueClients{h: h, seed: seed, names: names, node: running, think: 100 * time.Millisecond}
 		wg.Go(func() { queuers.run(ctx, 2) })
 
@@ -84,6 +86,7 @@ func randomFaults(t *testing.T, seed uint64) {
 		acquireOnAllNodes(t, queuers, c)
 		awaitEmptyQueues(t, c)
 		readAllKeys(t, c, h)
+		checkCounter(t, counter, c)
 		stopWatching()
 		watchers.Wait()
 		forgetFaults(t, c, b)

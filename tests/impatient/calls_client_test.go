@@ -99,6 +99,14 @@ var clientCalls = []call{
 		defer held.Release(c.patient)
 		return c.claim(errOf(c.session.Client().IfHeld(held).Set(c.ctx(), c.key(), c.body(), client.WriteOptions{})))
 	}},
+	{"client.Add", func(c *caller) error {
+		return c.claim(errOf(c.client.Add(c.ctx(), c.counter(), 1, client.AddOptions{})))
+	}},
+	{"client.Add, fenced", func(c *caller) error {
+		held := must(c.session.Lock(c.patient, c.id, client.LockOptions{}))
+		defer held.Release(c.patient)
+		return c.claim(errOf(c.session.Client().IfHeld(held).Add(c.ctx(), c.counter(), 1, client.AddOptions{})))
+	}},
 	{"client.Commit", func(c *caller) error {
 		put := client.TxnOp{Put: new(c.key()), Value: new(client.Value(c.id))}
 		return c.claim(errOf(c.client.Commit(c.ctx(), client.Txn{Then: []client.TxnOp{put}})))

@@ -40,6 +40,7 @@ var httpCalls = []call{
 	}},
 
 	{"hang up on a write", func(c *caller) error { return c.claim(c.send(c.apiAddr, "PUT /data/"+c.key(), c.body())) }},
+	{"hang up on an Add", func(c *caller) error { return c.claim(c.send(c.apiAddr, "POST /data/"+c.counter()+"?add=1", nil)) }},
 	{"hang up on a large write", func(c *caller) error { return c.send(c.apiAddr, "PUT /data/large", c.largeBody()) }},
 	{"hang up on a large read", func(c *caller) error { return c.send(c.apiAddr, "GET /data/large", nil) }},
 	{"hang up on a lock", func(c *caller) error { return c.send(c.apiAddr, "POST /locks/"+c.id, nil) }},

@@ -21,6 +21,8 @@ var keyCalls = []call{
 		defer held.Release(c.patient)
 		return c.claim(errOf(c.KV().Set(c.ctx(), c.key(), c.body(), kv.IfHeld(held))))
 	}},
+	{"Store.Add", func(c *caller) error { return c.claim(errOf(c.KV().Add(c.ctx(), c.counter(), 1, kv.AtMost(5)))) }},
+	{"Store.Add, ephemeral", func(c *caller) error { return errOf(c.KV().Add(c.ctx(), "gauge", 1, kv.Ephemeral())) }},
 	{"Store.Commit", func(c *caller) error {
 		value := c.body()
 		defer clear(value)

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"sync"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -20,6 +22,8 @@ const (
 	idLength = len(noID)
 	// effectsPrefix has the keys whose values are the IDs of the calls that have written them.
 	effectsPrefix = "effects/"
+	// countersPrefix has the keys that are named after a call, which adds 1 to them.
+	countersPrefix = "counters/"
 )
 
 var idPattern = regexp.MustCompile(`id\d{8}`)
@@ -96,6 +100,9 @@ func (c *caller) claimNow(err error, hasEffect func() bool) error {
 // key returns a key in which c.body() counts as an effect.
 func (c *caller) key() string { return effectsPrefix + c.id }
 
+// counter returns a key whose value is the number of the call's effects.
+func (c *caller) counter() string { return countersPrefix + c.id }
+
 // checkOutcomes requires one effect of each call that was done, none of those that were not, and at
 // most one of all others. No call may be running.
 func (s *site) checkOutcomes() {
@@ -132,6 +139,11 @@ func (s *site) storedEffects() (ids []string) {
 			s.t.Errorf("%s has the value %q", s.ledger.explain(e.Key), e.Value)
 		}
 		ids = append(ids, found...)
+	}
+
+	for item, err := range kv.Typed[int](r.KV(), countersPrefix, nil).All(ctx) {
+		check(err)
+		ids = append(ids, slices.Repeat([]string{item.Key}, item.Value)...)
 	}
 
 	for i := range r.journals.Count() {
