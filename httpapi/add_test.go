@@ -63,9 +63,7 @@ func TestClientAdd(t *testing.T) {
 	f, ctx := newFake(t), t.Context()
 	f.replica.Cluster().Propose(raiseToCounters())
 	_, c := serve(t, New(f, Options{}), "")
-	session := must(c.Session(ctx, client.SessionOptions{TTL: time.Minute}))(t)
-	defer session.Close(ctx)
-	fenced := session.Client().IfHeld(must(session.Lock(ctx, "job", client.LockOptions{}))(t))
+	fenced := c.IfHeld(must(f.replica.Lock("job").Acquire(ctx))(t))
 
 	const large = int64(math.MaxInt64 - 1)
 	options := client.AddOptions{TTL: time.Hour, AtMost: new(large)}
