@@ -68,6 +68,7 @@ pin: ## make the nested modules require main, or PIN=commit
 .PHONY: check-pins
 check-pins: ## check that the nested modules install this release
 	.ci/check-pins "$(PIN)" $(PINNED)
+	$(GO) test -count=1 ./internal/rules -run '^TestPinsHaveFeatureLevel$$' -pins
 	$(RUN) in . ./tests/install -timeout 60m -run '^TestGoCommand$$'
 
 # Kills, restarts, adds, removes and replaces replicas of a small program on this machine; see examples/demo.
@@ -373,7 +374,7 @@ bench: tools ## run the small benchmarks; bench/README.md has bench-kv and the o
 # Runs all benchmarks, in under an hour, and rewrites the figures of docs/design/performance.md and
 # README.md. ARGS=kv repeats one suite; see bench/performance.
 .PHONY: performance
-performance: tools ## run all benchmarks, and rewrite the published figures
+performance: tools bench-redis ## run all benchmarks, and rewrite the published figures
 	@{ [ -e /usr/share/java/zookeeper.jar ] && /usr/bin/python3 -c 'import celery, redis'; } 2>/dev/null || \
 		./.ci/install zookeeper python3-celery python3-redis || \
 		echo "ZooKeeper and Celery could not be installed: the suites lock and call will be incomplete"
@@ -386,7 +387,7 @@ picture: tools ## take the README's picture of the status page
 
 # Compares keys with dragonboat, hashicorp/raft, etcd and NATS JetStream, on this machine's disk, in half an hour.
 # ARGS=-quick takes a minute; ARGS=-extra also measures a million keys.
-bench-kv: tools
+bench-kv: tools bench-redis
 	cd bench && CGO_ENABLED=0 $(GO) run ./kv $(ARGS)
 
 # Compares locks and groups with etcd and, if installed (apt-get install zookeeper), ZooKeeper,
@@ -470,6 +471,12 @@ tools:
 balancers:
 	@{ command -v haproxy && command -v nginx; } >/dev/null 2>&1 || ./.ci/install haproxy nginx || \
 		echo "haproxy or nginx could not be installed, which TestBalancers needs"
+
+# For the counters of bench/kv: Redis before 7.2 lacks WAITAOF.
+.PHONY: bench-redis
+bench-redis:
+	@[ -x bin/redis/bin/redis-server ] || micromamba create -q -y -p "$$PWD/bin/redis" -c conda-forge 'redis-server=8' || \
+		echo "Redis 8 could not be installed with micromamba: bench/kv uses the redis-server in PATH"
 
 # For TestHosts, which is skipped without them.
 hosts-tools:

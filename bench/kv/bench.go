@@ -12,7 +12,7 @@ import (
 )
 
 // allSystems lists the systems in the order in which they are measured.
-var allSystems = []string{"kith", dragonboatName, hashicorpName, "etcd", "nats"}
+var allSystems = []string{"kith", dragonboatName, hashicorpName, "etcd", "nats", redisDurable, redisDefaults}
 
 // bench is one run of the benchmark.
 type bench struct {
@@ -29,6 +29,9 @@ func (b *bench) run(w io.Writer) error {
 		"nats-server " + harness.ModuleVersion("github.com/nats-io/nats-server/v2"),
 		"dragonboat " + harness.ModuleVersion("github.com/lni/dragonboat/v4"),
 		"hashicorp/raft " + harness.ModuleVersion("github.com/hashicorp/raft")}
+	if _, version := findRedis(); version != "" && slices.ContainsFunc(b.Systems, isRedis) {
+		software = append(software, "Redis "+version)
+	}
 	what := fmt.Sprintf(`each system: %d processes on loopback, fsync before acknowledgement, %d-byte values, %d keys;
 %v measured after %v of warm-up, median of %d rounds; other systems are paused meanwhile`,
 		harness.ClusterSize, valueSize, keyCount, b.Window, b.Warmup, b.Rounds)
@@ -58,8 +61,8 @@ func (b *bench) compareWithLimit(w io.Writer, limit harness.Limit) {
 
 func (b *bench) measure() error {
 	for _, step := range []func() error{
-		b.startAll, b.measureIdle, b.measureGrid, b.measureUpdates, b.measureAllocations, b.measureZones, b.measureSlowDisk,
-		b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra,
+		b.startAll, b.measureIdle, b.measureSessionKeys, b.measureGrid, b.measureUpdates, b.measureAdds, b.measureAllocations,
+		b.measureZones, b.measureSlowDisk, b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -75,6 +78,9 @@ func (b *bench) startAll() error {
 		names = slices.Insert(slices.Clone(names), 1, harness.Baseline)
 	}
 	for _, name := range names {
+		if isRedis(name) {
+			continue // see measureAdds
+		}
 		sys, err := b.start(name, b.dir, 0)
 		if err != nil {
 			return err

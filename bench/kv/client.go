@@ -22,6 +22,9 @@ var registry = harness.Registry[client]{
 
 		etcdJSON:           etcdServer,
 		etcdJSON + "-load": etcdJSONLoad,
+
+		redisDurable + "-load":  redisLoad,
+		redisDefaults + "-load": redisLoad,
 	},
 	Jobs: map[string]func() harness.Job[client]{
 		"load":     func() harness.Job[client] { return new(loadJob) },
@@ -35,6 +38,7 @@ var registry = harness.Registry[client]{
 		"counted":     func() harness.Job[client] { return new(countedJob) },
 		"allocations": func() harness.Job[client] { return new(allocationsJob) },
 		"collect":     func() harness.Job[client] { return new(collectJob) },
+		"sessions":    func() harness.Job[client] { return new(sessionKeysJob) },
 	},
 }
 

@@ -39,6 +39,14 @@
 // For "updates of one key", 64 callers at the leader increment one counter: with kith's Update, and
 // with the STM of etcd's client at its default isolation.
 //
+// For "adds to one key", they use kith's Add, etcd's STM, and Redis's INCR through go-redis. "own-puts"
+// are kith's puts at the same node. Redis has two replicas. "redis" has appendfsync always, and each
+// INCR is sent together with a WAITAOF for the primary and one replica. "redis-defaults" waits for no
+// disk and no replica.
+//
+// The "session keys" have names of 72 bytes, values of 8, and a TTL. The result is the growth of the
+// leader's live heap, which includes its history and its recent log.
+//
 // For "leader killed", a caller writes through a follower, the leader is killed with SIGKILL, and the
 // result is the time until a write that started later is acknowledged. Each write has a timeout of
 // 50 ms, because etcd does not answer proposals that were lost with the leader.
@@ -60,7 +68,7 @@
 // that adds 2 ms to a round trip. Callers are beside their server. They arrive at random times, -rate
 // per second, and latency counts from the planned start. The limit is the median round trip through
 // the relay, twice that at a follower, plus one fsync for a put. A baseline must be built with the
-// relay; copy this directory's module into the tree of an older release.
+// relay; copy this directory's module into the tree of an older release, and build with -tags baseline.
 //
 // For "slow leader disk", the kernel holds each fsync of the leader's process for 200 ms. At a follower,
 // 100 puts and 100 reads arrive per second, at random times. "sound" is kith without the delay.

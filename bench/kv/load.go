@@ -64,7 +64,7 @@ func (l *loadJob) Run(ctx context.Context, c client) (any, error) {
 	return l.Loop.Run(ctx, func(i int) func(context.Context) error { return l.Op.with(conns[i], keys) })
 }
 
-// with returns a function that does the operation with a random key. Updates all use the same key.
+// with returns a function that does the operation with a random key. Updates and adds all use the same key.
 func (op operation) with(to conn, keys []string) func(context.Context) error {
 	return op.among(to, len(keys), func(i int) string { return keys[i] })
 }
@@ -82,6 +82,7 @@ func (op operation) among(to conn, n int, name func(int) string) func(context.Co
 		localReads: to.readLocal,
 		lists:      func(ctx context.Context, key string) error { return to.(kithConn).listAround(ctx, key) },
 		updates:    func(ctx context.Context, _ string) error { return increment(ctx, to) },
+		adds:       func(ctx context.Context, _ string) error { return add(ctx, to) },
 	}[op]
 	return func(ctx context.Context) error { return do(ctx, name(random.IntN(n))) }
 }

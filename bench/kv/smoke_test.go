@@ -15,12 +15,15 @@ func TestSmoke(t *testing.T) {
 		systems, only string
 		figures       []string
 	}{
-		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|^updates|killed.*write$|memory per|restart|^puts among|collection|allocations`, []string{
+		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|^updates|^adds|session keys|killed.*write$|memory per|restart|^puts among|collection|allocations`, []string{
 			`puts leader c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`puts leader over HTTP c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`linearizable reads follower c=64: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`CPU per 10k linearizable reads follower c=64: kith \S+ s etcd \S+ s ratio \d+\.\d`,
 			`updates of one key c=64: kith \d+/s etcd \d+/s ratio \S+`,
+			`adds to one key c=64: kith \d+/s own-puts \d+/s ratio \S+`,
+			`adds to one key c=64: kith \d+/s etcd \d+/s ratio \S+`,
+			`heap of 100000 session keys: kith \S+ MiB`,
 			`leader killed to first write: kith \S+ ms etcd \S+ ms ratio \d+\.\d`,
 			`memory per million keys in one server: kith \S+ MiB etcd \S+ MiB ratio \S+`,
 			`restart of a killed server with a million keys: kith \S+ ms etcd \S+ ms ratio \d+\.\d`,

@@ -44,6 +44,10 @@ var rivalNames = map[string]string{
 	"three":      "three voters alone",
 	"without":    "without kith",
 	"zookeeper":  "ZooKeeper",
+
+	"own-puts":       "kith's puts",
+	"redis":          "Redis, durable",
+	"redis-defaults": "Redis, defaults",
 }
 
 var (
@@ -77,6 +81,12 @@ var tables = []table{
 		{label: "leader killed to first write over HTTP", figure: "leader killed to first write over HTTP"},
 		{label: "change to 99 % of 1,000 watchers over HTTP", figure: watchersP99, without: "nats"},
 		{label: "the same with a client for each watcher", figure: "change to 99 % of 1000 watchers with their own clients over HTTP", without: "nats"},
+	}},
+	{"counters", "counters", []string{"own-puts", "etcd", "redis", "redis-defaults"}, []row{
+		{label: "adds to one key", figure: "adds to one key", callers: []int{64}},
+	}},
+	{"session keys", "counters", []string{"baseline"}, []row{
+		{label: "heap of 100,000 keys like `session/SHA256` with a TTL", figure: "heap of 100000 session keys"},
 	}},
 	{"million puts", "million", []string{"baseline"}, []row{
 		{label: millionPuts, figure: millionPuts, callers: []int{64}},
@@ -362,6 +372,8 @@ var targets = []target{
 	{"etcd", "linearizable reads follower", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads leader over HTTP", []int{64}, []float64{1.6}},
 	{"etcd", "updates of one key", []int{64}, []float64{10}},
+	{"own-puts", "adds to one key", []int{64}, []float64{0.8}},
+	{"etcd", "adds to one key", []int{64}, []float64{100}},
 	{"dragonboat", "puts leader", []int{256}, []float64{1.15}},
 	{"baseline", millionPuts, []int{64}, []float64{1.3}},
 	{"baseline", collectionCPU, nil, []float64{1.5}},
@@ -416,6 +428,10 @@ var goals = []target{
 	{"limit", "puts of one caller", nil, []float64{0.3}},
 	{"etcd", watchersP99, nil, []float64{1}},
 	{"etcd", "updates of one key", []int{64}, []float64{50}},
+	{"own-puts", "adds to one key", []int{64}, []float64{1}},
+	{"etcd", "adds to one key", []int{64}, []float64{400}},
+	{"redis", "adds to one key", []int{64}, []float64{2}},
+	{"baseline", "heap of 100000 session keys", nil, []float64{0.91}},
 }
 
 // ceiling is a value that a figure of kith stays below in all releases.

@@ -45,6 +45,16 @@ var suites = []suite{
 		limit:         8 * time.Minute,
 	},
 	{
+		name:          "counters",
+		dir:           "kv",
+		needsBaseline: true,
+		selection:     []string{"-systems", "kith,etcd,redis,redis-defaults", "-only", `^adds|session keys`},
+		short:         "-time 1s -rounds 8",
+		long:          "-time 3s -rounds 21",
+		smoke:         "-time 500ms -rounds 1",
+		limit:         5 * time.Minute,
+	},
+	{
 		name:      "zones",
 		dir:       "kv",
 		selection: []string{"-systems", "kith,etcd,dragonboat", "-only", `^zones|^idle|^slow`},

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,9 +10,15 @@ import (
 	"testing"
 )
 
+var checkPins = flag.Bool("pins", false, "check the pins of the nested modules")
+
 // A program that imports only a nested module gets the commit of kith that the module requires. A
 // cluster refuses that program if the commit lacks the cluster's feature level.
 func TestPinsHaveFeatureLevel(t *testing.T) {
+	if !*checkPins {
+		t.Skip(`only a commit that has landed can be pinned; use "make check-pins"`)
+	}
+
 	const (
 		top         = "../.."
 		featureFile = "internal/raft/state/feature.go"
@@ -38,7 +45,7 @@ func TestPinsHaveFeatureLevel(t *testing.T) {
 		pin := find(`github.com/kith-go/kith (?:v\S*-)?(\S+)`, read(dir+"/go.mod"))
 		pinned, err := exec.Command("git", "show", pin+":"+featureFile).Output()
 		if err != nil {
-			t.Skipf("the git history lacks %s: use a full clone", pin)
+			t.Fatalf("the git history lacks %s: use a full clone", pin)
 		}
 		if got := find(level, pinned); got != want {
 			t.Errorf("%s requires a kith of feature level %s, and this one has %s: run make pin", dir, got, want)
