@@ -12,9 +12,6 @@ import (
 
 // addToKey serves POST /data/{key} with the parameter add.
 func (h *Handler) addToKey(w http.ResponseWriter, r *http.Request, p *parameters) error {
-	if r.Method != http.MethodPost {
-		p.fail("add needs POST, because proxies may repeat a %s", r.Method)
-	}
 	if hasBody(r) {
 		p.fail("add takes no body")
 	}

@@ -39,7 +39,7 @@ func TestAddRequests(t *testing.T) {
 		{"POST /data/n?add=1&at-most=1e3", "", 400, "want an integer"},
 		{"POST /data/n?at-most=1", "", 400, "belong to add"},
 		{"POST /data/n?add=1", "5", 400, "no body"},
-		{"PUT /data/n?add=1", "", 400, "needs POST"},
+		{"PUT /data/n?add=1", "", 400, "no parameter"},
 		{"GET /data/n?add=1", "", 400, "no parameter"},
 		{"POST /txn", `{"then": [{"add": "n"}]}`, 400, "without a delta"},
 		{"POST /txn", `{"then": [{"add": "n", "delta": 1.5}]}`, 400, "not an integer"},

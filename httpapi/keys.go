@@ -144,8 +144,12 @@ func (h *Handler) store(p *parameters) *kv.Store {
 }
 
 func (h *Handler) setKey(w http.ResponseWriter, r *http.Request) error {
-	p := parse(r, "rev", "if-rev", "absent", httpwire.FenceParameter, "ttl", "timeout",
-		httpwire.AddParameter, httpwire.AtMostParameter, httpwire.AtLeastParameter)
+	known := []string{"rev", "if-rev", "absent", httpwire.FenceParameter, "ttl", "timeout"}
+	if r.Method == http.MethodPost { // proxies may repeat a PUT
+		known = append(known, httpwire.AddParameter, httpwire.AtMostParameter, httpwire.AtLeastParameter)
+	}
+
+	p := parse(r, known...)
 	if p.values.Has(httpwire.AddParameter) {
 		return h.addToKey(w, r, p)
 	}
