@@ -103,7 +103,7 @@ func (p *page[V]) nameBytes(i, end int) (size int) {
 func (p *page[V]) repack(n, size int) {
 	size += p.nameBytes(0, p.count)
 	if n > 0 {
-		size = (size/(p.count+n) + 1) * (pageKeys + 2)
+		size = size * (pageKeys + 2) / (p.count + n)
 	}
 
 	p.buffer.Reset()
