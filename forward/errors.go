@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/duty"
-	"github.com/kith-go/kith/transport"
 )
 
 // The codes of refusals.
@@ -20,7 +19,7 @@ const (
 // Why a node does not admit a request.
 var (
 	errNotServed = errors.New("it has not called Serve, or is handing over")
-	errDraining  = transport.Coded(codeDraining, errors.New("it is handing over"))
+	errDraining  = errors.New("it is handing over")
 	errLeaving   = errors.New("the node is leaving")
 )
 

@@ -88,7 +88,7 @@ func (n *localNode) admit(ctx context.Context, id duty.ID, client deadlines) *ca
 // refusal says why this node has not admitted a request.
 func (n *localNode) refusal(id duty.ID) error {
 	if n.host.IsStopping() || n.drains.has(id) {
-		return errDraining
+		return transport.Coded(codeDraining, errDraining)
 	}
 	return errNotServed
 }
