@@ -39,6 +39,7 @@ func (examinedNode) Sys() remote.Replica { return emptyReplica{} }
 // emptyReplica is a replica that has no state yet.
 type emptyReplica struct{ remote.Replica }
 
+func (emptyReplica) Context() context.Context        { return context.Background() }
 func (emptyReplica) View(func(*state.Machine)) error { return kith.ErrNotMember }
 
 func TestDoctor(t *testing.T) {
