@@ -95,6 +95,11 @@ var differences = []struct {
 		want: observations{client: `^200 .* "" .*whole|` + unknown},
 	},
 	{
+		// For a gRPC client, that empty reply is an error without a code.
+		tests: `/grpc_unary/gin/.*/inside/.*/drain_ends`,
+		want:  observations{client: `Unknown|Unavailable|Internal`},
+	},
+	{
 		// When the context ends during RecvMsg, grpc-go sends its own status instead of the handler's.
 		tests: `/grpc_stream/.*/moves`,
 		want:  observations{client: `^\[one\] .*(Canceled|Unavailable|Internal)`},
