@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/recovery"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -33,6 +34,15 @@ func ResolveCopies(f Facts, files disk.FS, answer *peers.Peers) (paths []string)
 // it may. The error matches peers.ErrShrink. It blocks as [Resolve] does.
 func CheckFirstAnswer(f Facts, files disk.FS, answer *peers.Peers) (err error) {
 	probeFor(f, files, func(f Facts) { err = f.checkFirstAnswer(answer) })
+	if err == nil {
+		return nil
+	}
+
+	// A restored node is the only member of its cluster, whatever the list says.
+	f.Served = &Served{List: answer}
+	if d, _ := Resolve(f, files); d.Dir.Path != "" && recovery.Inspect(files, d.Dir.Path).Kind == recovery.Restored {
+		return nil
+	}
 	return err
 }
 

@@ -32,6 +32,9 @@ func (f Facts) checkRestores(d *Decision, files disk.FS) error {
 
 	own := recovery.Inspect(files, cmp.Or(d.Dir.Path, f.freeDir(d.Owner)))
 	if own.Kind == recovery.Restored && own.IsFor(d.Owner.Name) && f.Dir == "" {
+		if base, _ := peerlist.LoadBase(files, own.Dir); f.leaveToNeighbor(restore{own, base}, d) {
+			return nil
+		}
 		d.Dir = Choice{own.Dir, "a backup was restored there for this node"}
 		d.Warnings = filter(d.Warnings, func(w Warning) bool { return w.Message != inMemoryWarning })
 	}
@@ -44,11 +47,22 @@ func (f Facts) checkRestores(d *Decision, files disk.FS) error {
 	}
 
 	for _, r := range f.findRestores(files, d.Owner.Name) {
-		if f.isInOwnPlace(r, own.Dir, d.Owner.Name) || f.isOfCluster(r, *d) {
+		if f.isInOwnPlace(r, own.Dir, d.Owner.Name) && !f.leaveToNeighbor(r, d) || f.isOfCluster(r, *d) {
 			return f.passedOver(r, own.Dir)
 		}
 	}
 	return nil
+}
+
+// leaveToNeighbor reports whether a cluster of one in memory has found the restore of a larger
+// cluster with another label or port, and then warns.
+func (f Facts) leaveToNeighbor(r restore, d *Decision) bool {
+	if d.Dir.Path != "" || r.base.Read == nil || len(r.base.Read.Peers) < 2 || f.isOfCluster(r, *d) {
+		return false
+	}
+	d.warn("ignoring the restore of a larger cluster with another label or port", "dir", r.Dir,
+		"remedy", "if it is for this node, set Config.Dir (kith agent --dir)")
+	return true
 }
 
 // checkRestoresBeforeJoin is checkRestores for a node that has no list yet, and might wait for a
@@ -112,7 +126,7 @@ func (f Facts) isOfCluster(r restore, d Decision) bool {
 
 // passedOver returns the error of a node that would start empty in the directory own.
 func (f Facts) passedOver(r restore, own string) error {
-	discard := fmt.Sprintf("to start without it, run `kith reset --dir %s`", phrase.Word(r.Dir))
+	discard := fmt.Sprintf("if the cluster still runs, or to start without the restore, run `kith reset --dir %s`", phrase.Word(r.Dir))
 	if r.Kind == recovery.Unfinished {
 		return fmt.Errorf("kith: state directory: %s has an unfinished restore or recovery: "+
 			"run the same `kith restore` or `kith recover` again, as the node's user; %s", r.Dir, discard)
@@ -127,6 +141,6 @@ func (f Facts) passedOver(r restore, own string) error {
 		os.Geteuid(), phrase.Operands(dirs...), phrase.Word(r.Dir), phrase.Operands(r.Files...), phrase.Word(own))
 
 	return fmt.Errorf("kith: state directory: %w: %s has a restore for %s, but the node looks in %s: "+
-		"to use the restore, run `%s`, or set Config.Dir (kith agent --dir %s); %s",
+		"to begin a new cluster with the restore, run `%s`, or set Config.Dir (kith agent --dir %s); %s",
 		ErrUnclear, r.Dir, r.Name, own, move, phrase.Word(r.Dir), discard)
 }

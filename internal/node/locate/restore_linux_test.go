@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +36,12 @@ func furnish(dir, kind string) error {
 	switch kind {
 	case "empty":
 		return nil
+	case "crowd":
+		var err error
+		for i := range 100 {
+			err = errors.Join(err, os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), nil, 0o600))
+		}
+		return err
 	case "lock":
 		return os.WriteFile(filepath.Join(dir, "lock"), nil, 0o600)
 	case "owner":
@@ -64,6 +71,7 @@ func TestStartBesideRestore(t *testing.T) {
 		"in the parent":            {content: ".=restore", refusal: misplaced, dir: "kith/alpha"},
 		"with new ports":           {content: ".=other-port", refusal: misplaced, dir: "kith/alpha"},
 		"under a wrong label":      {content: "shop/alpha=restore", refusal: misplaced, dir: "kith/alpha"},
+		"among many files":         {content: "shop=crowd shop/alpha=restore", refusal: misplaced, dir: "kith/alpha"},
 		"one level too high":       {content: "kith=restore", refusal: misplaced, dir: "kith/alpha"},
 		"too high, with new ports": {content: "kith=other-port", refusal: misplaced, dir: "kith/alpha"},
 		"too high, before a join":  {content: "kith=restore", Settings: Settings{Joins: true}, refusal: misplaced, dir: "kith/alpha"},
@@ -93,6 +101,8 @@ func TestStartBesideRestore(t *testing.T) {
 		"another service's label":  {content: "mailer/alpha=other-label", dir: "kith/alpha"},
 		"another configured label": {content: "dev/alpha=restore", Settings: Settings{Cluster: "test"}, dir: "test/alpha"},
 		"another's is unfinished":  {content: "mailer/alpha/recovery=other-port", dir: "kith/alpha"},
+		"alone beside a neighbor":  {content: "kith/alpha=other-port", Settings: Settings{Peers: single}},
+		"alone, a neighbor above":  {content: ".=other-label", Settings: Settings{Peers: single}},
 		"used by another node":     {content: ".=restore .=owner", dir: "kith/alpha"},
 		"no restore":               {content: ".=alone", dir: "kith/alpha"},
 		"set aside":                {content: "alpha.old=restore", dir: "kith/alpha"},
@@ -145,5 +155,31 @@ func TestStartBesideRestore(t *testing.T) {
 				t.Errorf("directory %q, error %v; want %q", dir, err, tc.dir)
 			}
 		})
+	}
+}
+
+func TestRestoredNodeTakesShortAnswer(t *testing.T) {
+	parent, etc := t.TempDir(), filepath.Join(t.TempDir(), "peers.json")
+	t.Setenv("STATE_DIRECTORY", parent)
+	three := pairAt(6000)
+	three.Peers = append(three.Peers, &peers.Peer{PID: 3, Name: "charlie", IPAddr: "192.0.2.3", Port: 6000})
+	if err := three.Dump(etc); err != nil {
+		t.Fatal(err)
+	}
+
+	check := func() error {
+		f := Facts{Settings: Settings{Identity: Identity{Name: "alpha"}, Insecure: true}}
+		f.URL, f.Last, f.Default = "http://192.0.2.9/peers", etc, filepath.Join(parent, "peers.json")
+		return CheckFirstAnswer(f.Refresh(disk.System{}), disk.System{}, &peers.Peers{Peers: three.Peers[:1]})
+	}
+	if err := check(); !errors.Is(err, peers.ErrShrink) {
+		t.Fatalf("a new node: got %v, want a refusal", err)
+	}
+
+	if err := furnish(filepath.Join(parent, "kith", "alpha"), "restore"); err != nil {
+		t.Fatal(err)
+	}
+	if err := check(); err != nil {
+		t.Errorf("a restored node: %v", err)
 	}
 }

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"io"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -85,7 +86,12 @@ func (l listing) find(node string, depth int) (found []Content) {
 		return found
 	}
 
+	// A program may keep many files here. In a large directory, only the node's name is searched.
+	const large = 64
 	for _, name := range l.names {
+		if depth == 1 && len(l.names) > large && !strings.HasPrefix(name, url.PathEscape(node)) {
+			continue
+		}
 		staged := name == newDir && (c.Kind == Unfinished || c.Kind == Abandoned)
 		if !staged && !strings.HasSuffix(name, ".old") {
 			found = append(found, l.child(name).find(node, depth-1)...)

@@ -49,3 +49,15 @@ func TestRestoreBesideNewService(t *testing.T) {
 	m.start("mailer", 0)
 	m.start("shop", 1)
 }
+
+// The other service is a cluster of one in memory, and neither has a label.
+func TestRestoreBesideClusterOfOne(t *testing.T) {
+	m := newMachine(t)
+	m.install("shop", "", kith.NewKey(), m.ports)
+	m.write(m.mkdir("tool")+"/key", kith.NewKey())
+	m.write(m.mkdir("tool")+"/peers.json", m.list("", m.ports[3:4]))
+	m.restore(m.backUpAndLose(), "state/kith/alpha")
+
+	m.startWith("tool", serviceSettings{Nodes: 1, NoDoctor: true}, 0)
+	m.start("shop", 1)
+}
