@@ -152,11 +152,9 @@ func (m *member) open() error {
 	}
 
 	m.committedAtStart = m.store.Hard().Commit
-	m.snapshots = snapshots{
-		logBytes:  store.Size(m.store.Entries(base, m.store.LastIndex())...),
-		notBefore: 2 * retryTicks, // elections and calls are more urgent
-	}
+	m.snapshots = snapshots{logBytes: store.Size(m.store.Entries(base, m.store.LastIndex())...)}
 	if !m.store.InMemory() {
+		m.snapshots.notBefore = 2 * retryTicks // elections and calls are more urgent
 		if meta, any := m.store.Snapshots().Latest(); any {
 			m.snapshots.setNewest(meta.Index, meta.Term, m.conf)
 		}
