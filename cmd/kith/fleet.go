@@ -59,7 +59,7 @@ func otherNodes(nodes []client.NodeInfo) string {
 
 	var text strings.Builder
 	for _, k := range slices.SortedFunc(maps.Keys(counts), func(a, b kind) int {
-		return cmp.Or(cmp.Compare(a.noun, b.noun), cmp.Compare(a.status, b.status), cmp.Compare(a.version, b.version))
+		return cmp.Or(cmp.Compare(a.noun, b.noun), cmp.Compare(a.status, b.status), phrase.CompareVersions(a.version, b.version))
 	}) {
 		fmt.Fprintf(&text, "%s: %s, version %s\n", phrase.Count(counts[k], k.noun), k.status, orDash(k.version))
 	}

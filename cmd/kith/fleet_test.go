@@ -81,3 +81,13 @@ func TestLongTablesBeginWithVotersAndProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherNodesListsOldestVersionFirst(t *testing.T) {
+	got := otherNodes([]client.NodeInfo{
+		{Status: "alive", Version: "0.10.0"},
+		{Status: "alive", Version: "0.9.0"},
+	})
+	if want := "1 more node: alive, version 0.9.0\n1 more node: alive, version 0.10.0\n"; !strings.HasPrefix(got, want) {
+		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+}

@@ -165,7 +165,7 @@ func (d *diagnosis) versions() {
 	}
 
 	var parts []string
-	for _, version := range slices.Sorted(maps.Keys(by)) {
+	for _, version := range slices.SortedFunc(maps.Keys(by), phrase.CompareVersions) {
 		parts = append(parts, version+" on "+phrase.Some(by[version]))
 	}
 
