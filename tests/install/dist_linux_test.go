@@ -1,6 +1,7 @@
 package install
 
 import (
+	"debug/buildinfo"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -33,17 +34,16 @@ func TestDist(t *testing.T) {
 		user.run("tar", "--strip-components=1", "-xf", oneFile(t, dist, "kith_*_linux_*.tar.gz"))
 		wantText(t, "the version", user.run("./kith", "version"), "kith "+kith.Version)
 		wantText(t, "the licence", readFile(t, user.dir, "LICENSE"), "MIT")
+		wantNotices(t, readFile(t, user.dir, notices), filepath.Join(user.dir, "kith"))
 		user.run("ls", "kith.service", "kith-files", "man/man1/kith.1")
 	})
 	t.Run("image", func(t *testing.T) { testImage(t, oneFile(t, dist, "kith_*_oci.tar")) })
 
 	deb := oneFile(t, dist, "kith_*.deb")
-	if release, isDev := strings.CutSuffix(kith.Version, "-dev"); isDev {
-		sh := newShell(t, dist)
-		sh.run("dpkg", "--compare-versions", strings.TrimSpace(sh.run("dpkg-deb", "--field", deb, "Version")), "lt", release)
-	}
 
 	for name, test := range map[string]func(*testing.T, string){
+		"version": testPackageVersion,
+		"notices": testPackageNotices,
 		"package": testPackage,
 		"lintian": testLintian,
 		"service": testService,
@@ -53,6 +53,44 @@ func TestDist(t *testing.T) {
 			t.Parallel()
 			test(t, deb)
 		})
+	}
+}
+
+// testPackageVersion checks that dpkg sorts the package after earlier releases, and a release after
+// the builds that lead to it.
+func testPackageVersion(t *testing.T, deb string) {
+	sh := newShell(t, t.TempDir())
+	version := sh.run("dpkg-deb", "--field", deb, "Version")
+	sh.run("dpkg", "--compare-versions", version, "gt", "0.9.0+git20270102000000.16aea67")
+
+	if release, isDev := strings.CutSuffix(kith.Version, "-dev"); isDev {
+		sh.run("dpkg", "--compare-versions", version, "lt", release)
+	} else {
+		sh.run("dpkg", "--compare-versions", version, "eq", release)
+		sh.run("dpkg", "--compare-versions", version, "gt", release+"~dev+git20270102000000.16aea67")
+	}
+}
+
+const notices = "THIRD-PARTY-NOTICES.txt"
+
+func testPackageNotices(t *testing.T, deb string) {
+	sh := newShell(t, t.TempDir())
+	sh.run("dpkg-deb", "--extract", deb, ".")
+	wantNotices(t, sh.run("zcat", "usr/share/doc/kith/"+notices+".gz"), filepath.Join(sh.dir, "usr/bin/kith"))
+}
+
+// wantNotices checks that text covers Go and each module that is linked into the program.
+func wantNotices(t *testing.T, text, program string) {
+	t.Helper()
+	info, err := buildinfo.ReadFile(program)
+	must(t, err)
+
+	wanted := []string{info.GoVersion, "Mozilla Public License", "Apache License"}
+	for _, m := range info.Deps {
+		wanted = append(wanted, m.Path+" "+m.Version)
+	}
+	for _, want := range wanted {
+		wantText(t, notices, text, want)
 	}
 }
 
@@ -100,7 +138,11 @@ func testImage(t *testing.T, archive string) {
 	}
 
 	named := read("index.json").Manifests[0]
-	qualified := regexp.MustCompile(`^ghcr\.io/kith-go/kith:` + regexp.QuoteMeta(kith.Version) + `[\w.-]*$`)
+	tag := regexp.QuoteMeta(kith.Version) // the chart asks for this one
+	if strings.HasSuffix(tag, "-dev") {
+		tag += `(-git[\w.]+)?`
+	}
+	qualified := regexp.MustCompile(`^ghcr\.io/kith-go/kith:` + tag + `$`)
 	for _, annotation := range []string{"io.containerd.image.name", "org.opencontainers.image.ref.name"} {
 		if name := named.Annotations[annotation]; !qualified.MatchString(name) {
 			t.Errorf("%s is %q", annotation, name)
@@ -123,4 +165,7 @@ func testImage(t *testing.T, archive string) {
 	layout.run("tar", "-C", root, "-xf", layer)
 	wantText(t, "the version", layout.run(filepath.Join(root, config.Entrypoint[0]), "version"), "kith "+kith.Version)
 	wantText(t, "the authorities", readFile(t, root, "etc/ssl/certs/ca-certificates.crt"), "BEGIN CERTIFICATE")
+	wantText(t, "their licence", readFile(t, root, "usr/share/doc/ca-certificates/copyright"), "Mozilla")
+	wantText(t, "the licence", readFile(t, root, "usr/share/doc/kith/LICENSE"), "MIT")
+	wantNotices(t, readFile(t, root, "usr/share/doc/kith", notices), filepath.Join(root, config.Entrypoint[0]))
 }
