@@ -181,5 +181,8 @@ func TestGoAPICoversAllModules(t *testing.T) {
 		{"alias of an internal type", "\tSnapshotIndex ", "\tSnapshotAt ", "SnapshotIndex: removed"},
 		{"provider", "func Provider_NewServer(", "func Provider_Listen(", "Provider_NewServer: removed"},
 		{"openstack", "func Openstack_Login(", "func Openstack_Connect(", "Openstack_Login: removed"},
+		{"certmagic", "func Contrib_certmagic_New(", "func Contrib_certmagic_Open(", "Contrib_certmagic_New: removed"},
+		{"grpc", "func Contrib_grpc_NewResolver(", "func Contrib_grpc_New(", "Contrib_grpc_NewResolver: removed"},
+		{"otel", "func Contrib_otel_Instrument(", "func Contrib_otel_Trace(", "Contrib_otel_Instrument: removed"},
 	}, func(t *testing.T, edited string) []string { return apiBreaks(t, current, edited, all) })
 }

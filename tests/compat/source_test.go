@@ -22,8 +22,9 @@ import (
 
 const module = "github.com/kith-go/kith"
 
-// publicModules are the directories of the modules that users import.
-var publicModules = []string{".", "provider", "openstack"}
+// publicModules are the directories of the modules that users import. contrib is a workspace of
+// several, which load faster together.
+var publicModules = []string{".", "provider", "openstack", "contrib"}
 
 // hasLibzmq reports whether transport/zmq can be compiled on this machine.
 var hasLibzmq = sync.OnceValue(func() bool {
@@ -50,6 +51,9 @@ var loadSource = sync.OnceValues(func() ([]*packages.Package, error) {
 		// From source: export data would take a further build.
 		config := &packages.Config{Dir: filepath.Join(*source, dir), Mode: packages.LoadAllSyntax}
 		patterns := []string{"./..."}
+		if dir == "contrib" {
+			patterns = []string{"work"}
+		}
 		if dir == "." && hasLibzmq() {
 			config.Env = append(os.Environ(), "CGO_ENABLED=1")
 			patterns = append(patterns, "./transport/zmq") // go.mod excludes it from "./..."
