@@ -25,7 +25,7 @@ RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
 SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-power compat compat-latest baseline mixed-nodes mixed-fleets \
-	faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
+	test-manual test-previous-modules faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
 
@@ -64,12 +64,15 @@ pin: ## make the nested modules require main, or PIN=commit
 	commit=$$(git rev-parse --verify "$(PIN)^{commit}") && export commit && GOWORK=off .ci/from-clone sh -c \
 		'for m in $(PINNED); do $(GO) -C $$m get github.com/kith-go/kith@$$commit && $(GO) -C $$m mod tidy || exit 1; done'
 
-# The last step of a release: the pins have its code, and the go command installs the modules.
+# After a release has landed: the pins have its version and feature level, and the go command installs the modules.
 .PHONY: check-pins
 check-pins: ## check that the nested modules install this release
 	.ci/check-pins "$(PIN)" $(PINNED)
-	$(GO) test -count=1 ./internal/rules -run '^TestPinsHaveFeatureLevel$$' -pins
 	$(RUN) in . ./tests/install -timeout 60m -run '^TestGoCommand$$'
+
+.PHONY: tags
+tags: ## tag all modules of each release; pushes nothing
+	@.ci/tags $(PINNED)
 
 # Kills, restarts, adds, removes and replaces replicas of a small program on this machine; see examples/demo.
 demo: ## kill, restart and replace replicas on this machine; needs only Go
@@ -114,15 +117,23 @@ test-newest-go: ## test with the newest Go
 ci: ## run all checks of CI
 	.ci/run
 
-# Needs root and micromamba. A second call on the same commit skips the steps that have passed.
+# Needs root and micromamba. Skips the steps that have passed with the same code. After a fix,
+# CARRY='models seeds-*' also keeps the results of these steps.
 release-check: ## run the slow checks before a release; resumes
 	@.ci/release
 
-# Asks Go's database of vulnerabilities about the modules that users install.
+# Asks Go's database of vulnerabilities about the modules that users install. Without a network it
+# reports that it has not run, which fails only with ONLINE=1.
 .PHONY: vulncheck
 vulncheck: ## look for known vulnerabilities
-	GOBIN="$(CURDIR)/bin" $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.10.0
-	status=0; for m in . $(PINNED); do bin/govulncheck -C $$m ./... || status=1; done; exit $$status
+	GO="$(GO)" .ci/vulncheck . $(PINNED)
+
+# The tests that read prose, except the slow ones that .ci/record lists with their pages.
+.PHONY: test-manual
+test-manual: tools hosts-tools balancers ## run the tests that read the manual
+	$(RUN) in . ./tests/docs ./internal/rules ./internal/node/health ./metrics -timeout 60m
+	$(RUN) in . ./gateway/redis ./service -run 'TestAccessLists|TestPrometheus'
+	$(RUN) in bench ./performance
 
 # Checks that a test catches each deliberate bug.
 .PHONY: mutations
@@ -220,6 +231,16 @@ latest-release:
 test-previous: HANG = 40m
 test-previous: tools ## run the latest release's tests with this source
 	$(RUN) in tests/compat . -timeout 90m -run '^TestPrevious$$' -previous.tests=$(REV) $(ARGS)
+
+# A program may upgrade the root module alone, and the nested modules import its internal packages.
+.PHONY: test-previous-modules
+test-previous-modules: ## build the latest release's nested modules with this root module
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && export GOWORK=off && \
+		git archive -o "$$dir/source.tar" "$(REV)" && tar -xf "$$dir/source.tar" -C "$$dir" && \
+		for m in $$(git ls-tree --name-only "$(REV)" $(PINNED)); do \
+			echo "$$m of $(REV)" && $(GO) -C "$$dir/$$m" mod edit -replace "github.com/kith-go/kith=$(CURDIR)" && \
+				$(GO) -C "$$dir/$$m" build -mod=mod ./... || exit 1; \
+		done
 
 # Writes the baselines of the commit REV to testdata/RELEASE; see testdata/README.md.
 baseline: tools ## record a release; REV=commit RELEASE=version

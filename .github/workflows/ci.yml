@@ -53,4 +53,4 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: stable
-      - run: make vulncheck
+      - run: make vulncheck ONLINE=1

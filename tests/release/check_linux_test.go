@@ -1,0 +1,124 @@
+package release
+
+import (
+	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+)
+
+const (
+	// check runs the release check with the process ID in $CHECK, and steps prints the steps that it ran.
+	check = ": >bin/calls; CHECK=$$ exec .ci/release"
+	steps = "sort bin/calls"
+
+	passed = "The release check has passed."
+)
+
+// withFakeMake returns a repository in which each step passes, unless the script bin/on-TARGET fails.
+func withFakeMake(t *testing.T) repository {
+	long.Costly(t)
+	r := newRepository(t)
+	r.fake("go", "")
+	r.fake("renice", "")
+	r.fake("make", `
+		[ "$2" != tools ] || exit 0
+		shift 2
+		echo "$*" >>bin/calls
+		[ ! -e "bin/on-$1" ] || . "bin/on-$1"`)
+	return r
+}
+
+func TestProseRepeatsItsReaders(t *testing.T) {
+	r := withFakeMake(t)
+	first := r.commit("node.go", "code")
+	r.run(0, check, passed)
+	r.run(0, check, passed)
+	r.prints(steps, "vulncheck")
+
+	r.write("docs/design/performance.svg", "chart")
+	r.write("bench/results/kv.txt", "figures")
+	second := r.commit("CHANGELOG.md", "prose")
+	r.run(0, check, passed, "seeds-faults passed on "+first, "test-manual passed on "+second)
+	r.prints(steps, "test-manual vulncheck")
+
+	r.commit("docs/operations.md", "commands")
+	r.run(0, check, passed)
+	r.prints(steps, "test-install test-manual vulncheck")
+
+	third := r.commit("docs/monitoring/alerts.yaml", "no prose")
+	r.run(0, check, passed, "seeds-faults passed on "+third, "models passed on "+third)
+}
+
+func TestFailedSeedsRepeatAfterProse(t *testing.T) {
+	r := withFakeMake(t)
+	r.write("bin/on-seeds", `[ "$4" != SUITES=late ]`)
+	r.run(1, check, "seeds-late FAILED: make seeds FROM=", "seeds-expect passed", "test-kubernetes passed")
+	failed := r.run(0, "grep SUITES=late bin/calls")
+
+	r.commit("CHANGELOG.md", "prose")
+	r.run(1, check)
+	r.prints(steps, failed+" test-manual vulncheck")
+}
+
+func TestCarryOver(t *testing.T) {
+	r := withFakeMake(t)
+	first := r.commit("node.go", "code")
+	r.run(0, check, passed)
+
+	second := r.commit("node.go", "fix")
+	r.run(2, "CARRY='compat modles' .ci/release", "cannot carry over modles")
+
+	r.write("bin/on-mutations", "false")
+	r.run(1, "export CARRY='test-* seeds-* models'; "+check, "compat passed on "+second)
+	r.prints(steps, "build-all compat mixed-fleets mixed-nodes mutations vulncheck")
+	r.run(2, "CARRY=mutations .ci/release", "cannot carry over mutations")
+
+	t.Log("the decision holds for this code, and for no later fix")
+	r.write("bin/on-mutations", "true")
+	r.run(0, check, passed, "models carried over: passed on "+first)
+	r.prints(steps, "mutations vulncheck")
+
+	third := r.commit("node.go", "another fix")
+	r.run(0, "CARRY='test-* seeds-*' .ci/release", "models passed on "+third, "test-race carried over: passed on "+first)
+}
+
+func TestKilledCheckResumes(t *testing.T) {
+	r := withFakeMake(t)
+	r.write("bin/on-test-kubernetes", "kill $CHECK; exec sleep 3600")
+	r.run(130, check)
+	r.run(0, "flock bin/release-check/lock true") // waits for the jobs to end
+
+	r.write("bin/on-test-kubernetes", "true")
+	r.run(0, check, passed)
+	r.prints(steps+" | grep -v seeds", "test-kubernetes vulncheck")
+}
+
+func TestOneCheckAtATime(t *testing.T) {
+	r := withFakeMake(t)
+	r.run(2, "mkdir bin/release-check && flock bin/release-check/lock .ci/release", "another release check")
+}
+
+func TestKilledJobFails(t *testing.T) {
+	r := withFakeMake(t)
+	r.write("bin/on-test-install", `kill -s KILL -- -$(cut -d' ' -f5 /proc/$PPID/stat)`)
+	r.run(1, check, "FAILED: it has ended before its last step")
+}
+
+func TestEditDuringCheck(t *testing.T) {
+	r := withFakeMake(t)
+	r.commit("node.go", "code")
+	r.write("bin/on-test-openstack", "echo edit >node.go")
+	r.run(1, check, "test-openstack FAILED: the checkout has changed")
+	r.run(2, check, "commit or remove your changes")
+
+	r.run(0, "git checkout node.go && rm bin/on-test-openstack")
+	r.run(0, check, passed)
+	r.prints(steps+" | grep -v seeds", "test-kubernetes test-openstack vulncheck")
+}
+
+func TestCheckWithoutNetwork(t *testing.T) {
+	r := withFakeMake(t)
+	r.fake("govulncheck", noDatabase)
+	r.write("bin/on-vulncheck", ".ci/vulncheck .")
+	r.run(0, check, "vulncheck not run: it needs Go's online database "+passed)
+}
