@@ -24,6 +24,7 @@ func First(like netip.Addr) netip.Addr { return rangeOf(like).Addr().Next() }
 
 // Is reports whether ip is a placeholder.
 func Is(ip netip.Addr) bool {
+	ip = ip.Unmap()
 	all := rangeOf(ip)
 	return all.Contains(ip) && ip != all.Addr()
 }
