@@ -32,12 +32,12 @@
 // probed in turn for a clone, the first one for the second time. A missing request, a clone or a
 // circle ends the search.
 //
-// A request is [Waiting] for 30 s after Wait or Swap, until its node gets Stay. One that renames an entry
-// never is.
+// A request is [Waiting] after Wait or Swap, until it is more than 30 s old or its node gets Stay. One that
+// renames an entry never is. A new name alone is no move: the verdict is Stay, and the entry gets the name.
 //
-// A clone that has run before and keeps its name gets no error, if its address is free. It would start
-// with its last list, and could pass for a restart of the original. So it gets a private list with its
-// own address, at which gossip refuses it.
+// A clone that starts from an earlier run's state (HasRun) and keeps its name gets no error, if its address
+// is free. It would start with its last list, and could pass for a restart of the original. So it gets a
+// private list with its own address, at which gossip refuses it. A clone that runs already is refused.
 //
 // The list can change between the verdict and the edit. If the address is free by then, the node gets it.
 // If another entry has taken it after List, a new node without KeepPort skips to the next port or, if it
