@@ -65,26 +65,67 @@ func TestWrittenAddressFollowsMachine(t *testing.T) {
 	})
 }
 
+// withDiscoveredFiles stops three replicas that have written their files, and formed no cluster yet.
+// path is the file of app-0.
+func withDiscoveredFiles(t *testing.T, name string, fn func(s *statefulSet, path string)) {
+	t.Run(name, func(t *testing.T) {
+		dir := t.TempDir()
+		withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+			s.writeFilesIn(dir)
+			s.publishHosts(0, 1, 2)
+			replicas := []startingReplica{s.start(0), s.start(1), s.start(2)}
+			wait.Until(t, "all have written their files", func() bool {
+				return len(sim.NoError(filepath.Glob(filepath.Join(dir, "*", "peers.json")))) == len(replicas)
+			})
+
+			s.network.Isolate(s.addr(0))
+			for _, await := range replicas {
+				node, err := await()
+				if node == nil || err == nil {
+					t.Fatalf("a node does not wait for the bootstrap: %v", err)
+				}
+				node.Close()
+			}
+			fn(s, filepath.Join(dir, "app-0", "peers.json"))
+		})
+	})
+}
+
 func TestWrittenAddressMovesBeforeBootstrap(t *testing.T) {
 	long.Test(t)
-	dir := t.TempDir()
-	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
-		s.writeFilesIn(dir)
-		s.publishHosts(0, 1, 2)
-		replicas := []startingReplica{s.start(0), s.start(1), s.start(2)}
-		wait.Until(t, "all have written their files", func() bool {
-			return len(sim.NoError(filepath.Glob(filepath.Join(dir, "*", "peers.json")))) == len(replicas)
-		})
-
-		s.network.Isolate(s.addr(0))
-		for _, await := range replicas {
-			node, err := await()
-			if node == nil || err == nil {
-				t.Fatalf("a node does not wait for the bootstrap: %v", err)
-			}
-			node.Close()
-		}
+	withDiscoveredFiles(t, "a file", func(s *statefulSet, _ string) {
 		s.awaitHosts(s.startOn(10, 11, 12), 10, 11, 12)
+	})
+
+	withDiscoveredFiles(t, "a symbolic link", func(s *statefulSet, path string) {
+		target := path + ".target"
+		sim.Must(s.t, os.Rename(path, target))
+		sim.Must(s.t, os.Symlink(target, path))
+
+		s.awaitHosts(s.startOn(10, 11, 12), 10, 11, 12)
+		if now, err := os.Readlink(path); now != target {
+			s.t.Errorf("the link leads to %q, error %v", now, err)
+		}
+	})
+}
+
+func TestMoveBeforeBootstrapKeepsOperatorsFile(t *testing.T) {
+	long.Test(t)
+	check := func(s *statefulSet, list *peers.Peers, path string) {
+		sim.Must(s.t, list.Dump(path))
+		s.start(0, s.at(0, 10), func(c *kith.Config) { c.PeersPath = path })() // it does not become ready
+		if _, err := os.Stat(path); err != nil {
+			s.t.Error(err)
+		}
+	}
+
+	withDiscoveredFiles(t, "a copy", func(s *statefulSet, path string) {
+		check(s, sim.NoError(peers.LoadFrom(path)), filepath.Join(filepath.Dir(path), "copy.json"))
+	})
+	withDiscoveredFiles(t, "an edit", func(s *statefulSet, path string) {
+		list := sim.NoError(peers.LoadFrom(path))
+		sim.Must(s.t, list.Update("app-1", func(p *peers.Peer) { p.IPAddr = s.addr(11).String() }))
+		check(s, list, path)
 	})
 }
 

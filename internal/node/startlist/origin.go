@@ -2,6 +2,8 @@ package startlist
 
 import (
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/kith-go/kith/internal/node/endpoint"
@@ -47,8 +49,19 @@ func (cfg Config) movedBeforeBootstrap(d locate.Decision, facts locate.Facts, se
 	}
 
 	run := lastRun(d, facts)
-	unedited := run.Base.Discovered && isEmpty(run) && peerlist.Same(run.Base.Read, d.List)
+	written := cfg.PeersPath != "" && run.Peers == d.Owner.Peers && run.Base.Discovered && isEmpty(run)
+	unedited := peerlist.Same(run.Base.Read, d.List)
 	ip, err := netip.ParseAddr(d.Self.IPAddr)
 	left := err == nil && !ip.IsLoopback() && !slices.Contains(self.Host.Addresses, ip) && !peerlist.HasHost(d.Self, self.Advertise)
-	return unedited && left && cfg.PeersPath != ""
+	return written && unedited && left
+}
+
+// removeWritten removes the file that the node has written to path. A symbolic link stays, as it does
+// when the node writes.
+func removeWritten(path string) error {
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	return os.Remove(target)
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"os"
 	"path/filepath"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -69,7 +68,7 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 			d, err = locate.Resolve(facts.Refresh(self.Host.FS), self.Host.FS)
 		}
 	}
-	if err == nil && cfg.movedBeforeBootstrap(d, facts, self) && os.Remove(d.File.Path) == nil {
+	if err == nil && cfg.movedBeforeBootstrap(d, facts, self) && removeWritten(d.File.Path) == nil {
 		self.Log.Info("removed the peers file that this node wrote at its former address", "path", d.File.Path)
 		return Open(ctx, cfg, self)
 	}
