@@ -84,3 +84,34 @@ func TestTTLCountsDownWithoutWrites(t *testing.T) {
 		})
 	}
 }
+
+// The survivor's clock has counted an outage, and that of the restarted majority has not.
+func TestTTLIsKeptWhenSurvivorLeads(t *testing.T) {
+	const ttl = 30 * time.Second
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		names := kithtest.Names(3)
+		survivor, others := names[0], names[1:]
+		for _, name := range others {
+			c.Kill(name)
+		}
+		time.Sleep(2 * ttl)
+
+		c.Partition([]string{survivor}, others)
+		for _, name := range others {
+			c.Restart(name)
+		}
+		writer := c.Node(others[0])
+		sim.MustSet(t, writer, "other", "")
+		c.Heal()
+		sim.AwaitReady(t, c)
+
+		written := sim.NoError(writer.KV().Set(t.Context(), "code", nil, kv.TTL(ttl)))
+		expires := time.Now().Add(ttl)
+		c.Await("the survivor leads", func() bool { return writer.TransferLeader(t.Context(), survivor) == nil })
+		sim.MustSet(t, writer, "other", "")
+		if _, err := writer.KV().Get(t.Context(), "code"); err != nil {
+			t.Fatalf("%v before the key expires: %v", time.Until(expires), err)
+		}
+		checkShownTTL(t, c, written, expires)
+	})
+}
