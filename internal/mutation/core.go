@@ -22,6 +22,12 @@ const (
 	ForgetVote Kind = "forget-vote"
 	// ReuseReadContext uses the context of a read round for another one.
 	ReuseReadContext Kind = "reuse-read-context"
+	// ReadInMinority answers a read without a round although leader and sender are not a majority.
+	ReadInMinority Kind = "read-in-minority"
+	// ReadInAnyTerm counts the sender of a read towards the majority, whatever its term.
+	ReadInAnyTerm Kind = "read-in-any-term"
+	// ReadBeforeFirstEntry answers a follower's read before the leader has applied an entry of its term.
+	ReadBeforeFirstEntry Kind = "read-before-first-entry"
 	// TrustFeed makes an observer continue with any feed, without comparing its last entries.
 	TrustFeed Kind = "trust-feed"
 	// DropChange loses every 64th change from the history that watches read.

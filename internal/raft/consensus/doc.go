@@ -75,7 +75,8 @@
 //
 // A linearizable read waits until this node has applied an index that the leader had committed
 // after the read arrived, confirmed by a majority (ReadIndex; Ongaro's thesis, 6.4). Concurrent
-// reads share a round of messages (S10).
+// reads share a round of messages (S10). Among two or three voters, a follower's request is itself
+// that confirmation, so the read takes one round trip (read_follower.go).
 //
 // # Slow networks and disks
 //

@@ -116,6 +116,12 @@ func (l *leader) resign() {
 // isCurrent reports whether l still leads. Work that l has put off must check that before it acts.
 func (l *leader) isCurrent() bool { return !l.resigned }
 
+// isMajorityWith reports whether this node and another one are a majority of the voters, outside a
+// joint change. The next leader then needs the vote of one of them (S10).
+func (l *leader) isMajorityWith(other uint64) bool {
+	return other != l.id && l.votes(other) && l.votes(l.id) && len(l.voters()) <= 3 && len(l.conf.GetVotersOutgoing()) == 0
+}
+
 // follower returns another member, nil if this node has not heard of it or it has left the cluster.
 func (l *leader) follower(id uint64) *follower {
 	f := l.followers[id]

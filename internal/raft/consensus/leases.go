@@ -66,7 +66,7 @@ func (l *leader) isConfirmedBy(from uint64, requests []session.Request) bool {
 	if len(requests) != 1 || requests[0].Term != l.term && !mutation.Bug(mutation.RenewInAnyTerm) {
 		return false
 	}
-	return from != l.id && l.votes(from) && l.votes(l.id) && l.links.IsMajority(2) && len(l.conf.GetVotersOutgoing()) == 0
+	return l.isMajorityWith(from)
 }
 
 // mayDefer reports whether no caller waits for the renewals: they are of the own session of a paced

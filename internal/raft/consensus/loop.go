@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
@@ -108,6 +109,9 @@ func (m *member) advance() (err error) {
 			err = m.handle(m.node.Ready())
 			continue
 		}
+		if m.commitReadIndex() {
+			continue
+		}
 
 		switch started := m.startWrite(); {
 		case started && m.writesFirst():
@@ -200,7 +204,10 @@ func (m *member) step(msg *pb.Message) {
 		// Before it has committed in its own term a leader does not know what is committed. Raft
 		// delays such requests itself, except those to a single voter (S10). The other node asks
 		// again.
-		if !m.isEstablishedLeader() {
+		if m.leader == nil || !m.leader.termCommitted && !mutation.Bug(mutation.ReadBeforeFirstEntry) {
+			return
+		}
+		if m.leader.answerRead(msg) {
 			return
 		}
 	case pb.MsgSnap:

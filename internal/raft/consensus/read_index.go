@@ -273,6 +273,17 @@ func (q *reads) confirm(key []byte, index uint64) {
 	q.retries = 0
 }
 
+// awaitedUpTo returns the latest confirmed index up to limit that is not applied yet, or 0.
+func (q *reads) awaitedUpTo(limit uint64) (index uint64) {
+	for _, round := range q.ready {
+		if round.index > limit {
+			break
+		}
+		index = round.index
+	}
+	return index
+}
+
 // ensureRound makes sure that the leader is asked for a read index, even if no caller reads.
 func (q *reads) ensureRound() {
 	if len(q.rounds) == 0 && !q.waiting() {

@@ -184,7 +184,7 @@ func (m *member) acceptMessage(body []byte, from uint64) error {
 	}
 
 	if msg.GetFrom() != from || msg.GetTo() != m.id {
-		return nil // raft ignores the receiver (S2)
+		return nil // raft ignores the receiver (S2), and passes on requests for a read index (S10)
 	}
 	if msg.GetType() == pb.MsgSnap {
 		return fmt.Errorf("%w: snapshots need a connection of their own", errMessage)

@@ -48,6 +48,7 @@ func (m *member) sendMessage(msg *pb.Message) bool {
 
 	m.withholdCommit(msg)
 	m.addFingerprint(msg)
+	m.addReadTerm(msg)
 	if msg.GetType() != pb.MsgApp {
 		m.addCommitHint(msg)
 		m.addTiming(msg, to)
