@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/process"
@@ -23,7 +24,7 @@ import (
 const current = ""
 
 // TestMixedVersions runs nodes of an earlier commit and of this one in one cluster, while clients
-// write and hold locks. Nothing is lost, and no lock is held twice.
+// write, read and hold locks. Nothing is lost, no read is stale, and no lock is held twice.
 func TestMixedVersions(t *testing.T) {
 	if *previous == "" {
 		t.Skip(`no earlier version to test with; use "make mixed"`)
@@ -164,18 +165,25 @@ func startMixed(t *testing.T, programs ...string) *mixedCluster {
 	return c
 }
 
-// startClients starts clients that write and use locks on each of c.Names, whenever it runs.
+// startClients starts clients that write, read and use locks on each of c.Names, whenever it runs.
 func (c *mixedCluster) startClients() {
 	c.writers = c.startWriters(0, c.anyOf(c.Names...))
 
-	var contenders sync.WaitGroup
+	var clients sync.WaitGroup
 	ctx, stop := context.WithCancel(c.T.Context())
-	contenders.Go(func() { c.UseLocks(ctx, 1) })
+	clients.Go(func() { c.UseLocks(ctx, 1) })
+
+	readers := check.Workload{
+		Clients: len(c.Names), Keys: 2, Prefix: "k-read-",
+		Mix: check.Mix{Get: 4, Set: 1}, Think: 20 * time.Millisecond, Timeout: patience,
+	}
+	dial := c.clientsOf(c.Names...)
+	clients.Go(func() { readers.Run(ctx, c.Recorder, dial) })
 
 	c.stopClients = func() {
 		c.writers.wait()
 		stop()
-		contenders.Wait()
+		clients.Wait()
 	}
 	c.T.Cleanup(c.stopClients)
 }
@@ -295,11 +303,23 @@ func (c *mixedCluster) lead(name string) {
 	c.awaitWrites("writes while " + name + " leads")
 }
 
-// leadInTurns makes each voter the leader, and writes through each observer under it.
+// readEverywhere checks that each node reads what was just written through the leader.
+func (c *mixedCluster) readEverywhere(leader string) {
+	c.T.Helper()
+	for _, name := range c.Names {
+		written := c.Must(leader, check.Op{Kind: check.Set, Key: "fresh", Value: name})
+		if read := c.Must(name, check.Op{Kind: check.Get, Key: "fresh"}); read.Revision != written.Revision {
+			c.T.Fatalf("%s reads revision %d after %s has written %d", name, read.Revision, leader, written.Revision)
+		}
+	}
+}
+
+// leadInTurns makes each voter the leader. Under it, each node reads and each observer writes.
 func (c *mixedCluster) leadInTurns() {
 	c.T.Helper()
 	for _, name := range c.voters() {
 		c.lead(name)
+		c.readEverywhere(name)
 		for _, observer := range c.Observers {
 			c.Must(observer, check.Op{Kind: check.Set, Key: "filler", Value: observer})
 		}

@@ -54,9 +54,7 @@ func randomFaults(t *testing.T, seed uint64) {
 		work := check.Workload{
 			Seed: seed, Clients: 6, Keys: keys, Prefix: keyPrefix, Mix: mix, Think: 150 * time.Millisecond, Timeout: 2 * time.Second,
 		}
-		wg.Go(func() {
-			work.Run(ctx, h, func(i int) check.Client { return nodeClient{running(names[i%len(names)])} })
-		})
+		wg.Go(func() { runWorkload(ctx, t, work, h, c, names) })
 		counter := &check.Counter{Key: "counter"}
 		wg.Go(func() { runAdders(ctx, counter, c, names, seed) })
 		queuers := &queueClients{h: h, seed: seed, names: names, node: running, think: 100 * time.Millisecond}
@@ -134,6 +132,29 @@ func (c nodeClient) Do(ctx context.Context, op check.Op) check.Result {
 		return check.Result{}
 	}
 	return check.Do(ctx, node.KV(), op)
+}
+
+// runWorkload spreads the clients over the named nodes until ctx ends, and logs their reads at followers.
+func runWorkload(ctx context.Context, t *testing.T, work check.Workload, h *check.Recorder, c *kithtest.Cluster, names []string) {
+	var reads sim.FollowerReads
+	work.Run(ctx, h, func(i int) check.Client { return countingClient{c, names[i%len(names)], &reads} })
+	reads.Log(t)
+}
+
+// countingClient is a check.Client for the keys of a named node that counts its reads as a follower.
+type countingClient struct {
+	c     *kithtest.Cluster
+	name  string
+	reads *sim.FollowerReads
+}
+
+// Do implements check.Client.
+func (c countingClient) Do(ctx context.Context, op check.Op) (result check.Result) {
+	if node := sim.RunningNode(c.c, c.name); node != nil {
+		result = check.Do(ctx, node.KV(), op)
+		c.reads.Note(node, op, result)
+	}
+	return result
 }
 
 // recordWatch records the changes that a node reports until ctx ends. When the node restarts it continues from the

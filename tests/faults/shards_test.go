@@ -28,6 +28,7 @@ import (
 // shards, also with a tight quota. The other seeds have a bad shard or a shared fault, which must do
 // no harm. The options are random. In the end all shards must serve and be balanced. Some fenced
 // writes go over HTTP. In half of the seeds, two of the workers are handles of one client.
+// During the faults each node also reads and writes a key, whose history must be linearizable.
 func TestRandomFaultsWithShards(t *testing.T) {
 	forSeeds(t, *faultsSeeds, randomShardFaults)
 }
@@ -89,6 +90,13 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			wg.Go(func() { s.call(name) })
 		}
 
+		keys := check.NewRecorder()
+		work := check.Workload{
+			Seed: seed, Clients: len(names), Keys: 1, Prefix: keyPrefix,
+			Mix: check.Mix{Get: 3, Set: 1}, Think: 500 * time.Millisecond, Timeout: 2 * time.Second,
+		}
+		wg.Go(func() { runWorkload(faults, t, work, keys, c, names) })
+
 		(&nemesis{c: c, names: names, chance: chance, onStop: s.nodeStopped}).run(faults)
 		healAll(t, c, names)
 		s.shared.end(t)
@@ -116,6 +124,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 		if err := s.history.Check(); err != nil {
 			t.Error(err)
 		}
+		check.Verify(t, seedCommand(t, seed), keys)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/tests/check"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // cluster is what programs know of one cluster, from its first start, a restore or a recovery until
@@ -18,6 +19,7 @@ type cluster struct {
 	prefix   string // of the keys in history
 	floor    uint64 // the highest token or revision of all former clusters
 	programs int
+	reads    sim.FollowerReads
 
 	mu       sync.Mutex // guards the fields below
 	id       string     // of the cluster that has served first
@@ -95,5 +97,6 @@ func (c *cluster) verify(t *testing.T, command string) {
 	if v := c.journal.firstViolation(); v != "" {
 		t.Fatal(v)
 	}
+	c.reads.Log(t)
 	check.Verify(t, command, c.history)
 }

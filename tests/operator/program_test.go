@@ -65,6 +65,7 @@ func (p *program) useKeys(ctx context.Context, d dice) {
 		result := check.Do(call, p.node.KV(), op)
 		recorded.Return(result)
 		cancel()
+		p.reads.Note(p.node, op, result)
 
 		if result.Err == nil {
 			p.served(p.node)

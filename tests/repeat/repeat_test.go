@@ -62,7 +62,7 @@ func TestHashCoversLogAndSchedule(t *testing.T) {
 }
 
 func TestReport(t *testing.T) {
-	const lines = "a_test.go:1: counted \"slow\": late\na_test.go:2: covered \"a node is paused\"\n"
+	const lines = "a_test.go:1: counted \"slow\": late\na_test.go:2: covered \"a node is paused\"\na.go:3: follower reads: 21\n"
 	results := make(chan result, 2)
 	results <- result{seed: 1, output: lines + lines}
 	results <- result{seed: 2, output: "time=0 level=INFO msg=noise\nb_test.go:1: two holders\n", err: errors.New("exit status 1")}
@@ -77,7 +77,8 @@ func TestReport(t *testing.T) {
 		"--- FAIL: go run ./tests/repeat -v -mutation bug faults:2\n": true,
 		"covered 2 faults in which a node is paused":                  true,
 		"faults: slow: 1 of 2 seeds":                                  true,
-		"noise":                                                       false,
+		"2 histories have 42 reads at a follower":                     true,
+		"noise": false,
 	} {
 		if strings.Contains(out.String(), text) != want {
 			t.Errorf("%q is in the output: %v, want %v\n%s", text, !want, want, &out)

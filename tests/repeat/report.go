@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -18,12 +19,14 @@ var (
 	countedLine = regexp.MustCompile(`: counted "(.*?)"`)
 	// coveredLine matches the one for a fault to which Containment applies.
 	coveredLine = regexp.MustCompile(`: covered "(.*?)"`)
+	// readsLine matches the one of sim.FollowerReads.
+	readsLine = regexp.MustCompile(`: follower reads: (\d+)`)
 )
 
 // report prints the results of a batch as they arrive, and a summary. It fails if a seed has, or if a
 // count is above its limit.
 func (r *runner) report(b batch, results <-chan result) (err error) {
-	var seeds, failed int
+	var seeds, failed, histories, reads int
 	var took time.Duration
 	counted := make(map[string][]uint64) // seeds by check
 	covered := make(map[string]int)      // by kind of fault
@@ -41,8 +44,15 @@ func (r *runner) report(b batch, results <-chan result) (err error) {
 		for _, fault := range names(coveredLine, res.output) {
 			covered[fault]++
 		}
+		for _, digits := range names(readsLine, res.output) {
+			n, _ := strconv.Atoi(digits)
+			histories, reads = histories+1, reads+n
+		}
 	}
 
+	if histories > 0 {
+		fmt.Fprintf(r.out, "--- %s: %d histories have %d reads at a follower among two or three voters\n", b.name, histories, reads)
+	}
 	for _, fault := range slices.Sorted(maps.Keys(covered)) {
 		fmt.Fprintf(r.out, "--- %s: Containment has covered %d faults in which %s\n", b.name, covered[fault], fault)
 	}
