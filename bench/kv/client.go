@@ -30,6 +30,7 @@ var registry = harness.Registry[client]{
 		"load":     func() harness.Job[client] { return new(loadJob) },
 		"arrivals": func() harness.Job[client] { return new(arrivalsJob) },
 		"mixed":    func() harness.Job[client] { return new(mixedJob) },
+		"large":    func() harness.Job[client] { return new(largeJob) },
 		"kill":     func() harness.Job[client] { return new(failoverJob) },
 		"snapshot": func() harness.Job[client] { return new(snapshotJob) },
 		"watch":    func() harness.Job[client] { return new(watchJob) },

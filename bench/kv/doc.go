@@ -67,8 +67,12 @@
 // For "zones", further clusters of kith, etcd and dragonboat connect their servers through a relay
 // that adds 2 ms to a round trip. Callers are beside their server. They arrive at random times, -rate
 // per second, and latency counts from the planned start. The limit is the median round trip through
-// the relay, twice that at a follower, plus one fsync for a put. A baseline must be built with the
-// relay; copy this directory's module into the tree of an older release, and build with -tags baseline.
+// the relay, and for a put also one fsync, and another round trip at a follower. A baseline must be
+// built with the relay; copy this directory's module into the tree of an older release, and build with
+// -tags baseline.
+//
+// For "large writes across zones", 40 puts of 500 KB per second arrive at the leader beside those reads.
+// It only compares builds of kith.
 //
 // For "slow leader disk", the kernel holds each fsync of the leader's process for 200 ms. At a follower,
 // 100 puts and 100 reads arrive per second, at random times. "sound" is kith without the delay.

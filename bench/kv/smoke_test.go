@@ -46,6 +46,7 @@ func TestSmoke(t *testing.T) {
 			`zones: read p99 at a follower: kith \S+ ms etcd \S+ ms ratio \S+`,
 			`zones: read p99 at a follower: kith \S+ ms dragonboat \S+ ms ratio \S+`,
 			`zones: read p99 at a follower: kith \S+ ms limit \S+ ms ratio \S+`,
+			`large writes across zones: read p99 at a follower: kith \S+ ms`,
 			`idle CPU of three nodes: kith \S+ % etcd \S+ % ratio \S+`,
 		}},
 		{"kith,etcd", `^slow leader disk`, []string{

@@ -25,7 +25,7 @@ var zoneCases = []zoneCase{
 	{"zones: put p%d at the leader", puts, harness.Leader, 1, 1},
 	{"zones: put p%d at a follower", puts, harness.Follower, 2, 1},
 	{"zones: read p%d at the leader", reads, harness.Leader, 1, 0},
-	{"zones: read p%d at a follower", reads, harness.Follower, 2, 0},
+	{"zones: read p%d at a follower", reads, harness.Follower, 1, 0},
 }
 
 func (z zoneCase) name(percentile int) string { return fmt.Sprintf(z.format, percentile) }
@@ -40,7 +40,8 @@ func (b *bench) measureZones() error {
 	cases := slices.DeleteFunc(slices.Clone(zoneCases), func(z zoneCase) bool {
 		return !b.filter.MatchAny(z.name(50), z.name(99))
 	})
-	if len(cases) == 0 {
+	large := b.filter.MatchAny(besideLarge.name(50), besideLarge.name(99))
+	if len(cases) == 0 && !large {
 		return nil
 	}
 
@@ -65,7 +66,12 @@ func (b *bench) measureZones() error {
 		least := z.trips*limit.RoundTrip + z.syncs*limit.Sync
 		z.add(b.report, &harness.System{Name: "limit"}, least, least)
 	}
-	return nil
+	if !large {
+		return nil
+	}
+
+	isOther := func(sys *harness.System) bool { return sys.Name != "kith" && sys.Name != harness.Baseline }
+	return b.inTurns(slices.DeleteFunc(systems, isOther), b.sampleBesideLarge)
 }
 
 // sampleZones measures one window. In a round, the callers of all systems arrive at the same times.
@@ -77,10 +83,15 @@ func (b *bench) sampleZones(z zoneCase, sys *harness.System, round int) error {
 		return sys.Worker(node).Call(b.Warmup+b.Window+2*harness.DrainTimeout, "arrivals", job, &s)
 	})
 	if err == nil {
-		harness.Progress("%s, round %d of %d: %s %s", z.name(99), round+1, b.Rounds, sys.Name, harness.FormatDuration(s.P99()))
-		z.add(b.report, sys, s.P50(), s.P99())
+		b.addZones(z, sys, round, &s)
 	}
 	return err
+}
+
+// addZones reports the sample of one window.
+func (b *bench) addZones(z zoneCase, sys *harness.System, round int, s *harness.Sample) {
+	harness.Progress("%s, round %d of %d: %s %s", z.name(99), round+1, b.Rounds, sys.Name, harness.FormatDuration(s.P99()))
+	z.add(b.report, sys, s.P50(), s.P99())
 }
 
 // arrivalsJob is an open loop in which each caller does Op once, with a random key.
