@@ -32,6 +32,10 @@
 // as do workers that fail, flap, are drained or are full. Unequal weights can cause a few more
 // moves. So do sets with fewer than two shards per worker, on nodes with four sets or more.
 //
+// Successors are spread by weight, as far as the loss of one worker or zone still leaves the shards
+// balanced. So if few workers are below their share, they are the successors of most shards. The small
+// sets above also have few successors. [MaxShards] limits what such a worker takes over.
+//
 // A shard that loses its owner waits for the next plan if its successor fails too, if it is
 // suspected of crashes, or if the quota of locks is almost used up.
 //

@@ -32,7 +32,8 @@ type constraints struct {
 // Each worker gets its exact share, rounded up or down, and as few shards as possible change their
 // owner. A shard that moves goes to its current successor if that has room. The successors of each
 // worker's shards are chosen so that the shards are balanced again when that worker is gone. If it
-// has a zone, they are in other zones where possible, and balanced when that zone is gone.
+// has a zone, they are in other zones where possible, and balanced when that zone is gone. Where that
+// leaves a choice, successors are spread over the workers by weight, and otherwise stay.
 // Shards for which no worker has room get no owner, or no successor.
 func assign(weights []int, c constraints, current assignment) assignment {
 	owners := assignOwners(weights, c, current)
@@ -73,36 +74,6 @@ func assignOwners(weights []int, c constraints, current assignment) []int {
 	return owners
 }
 
-func assignSuccessors(weights []int, c constraints, owners, current []int) []int {
-	successors := slices.Repeat([]int{none}, len(owners))
-	if len(weights) == 1 {
-		return successors
-	}
-
-	counts := countOwned(len(weights), owners)
-	owned := make([][]int, len(weights))
-	for i, owner := range owners {
-		if owner != none {
-			owned[owner] = append(owned[owner], i)
-		}
-	}
-
-	if c.zones != nil {
-		successorsInOtherZones(weights, c, owners, current, successors)
-	}
-
-	for owner, shards := range owned {
-		if !slices.ContainsFunc(shards, func(i int) bool { return successors[i] == none }) {
-			continue
-		}
-
-		others := slices.Clone(weights)
-		others[owner] = 0
-		shareOut(shards, c.gains(len(owners), others, counts), current, successors)
-	}
-	return successors
-}
-
 // gains returns how many shards each worker would gain if they had these weights.
 func (c constraints) gains(total int, weights, counts []int) []int {
 	room := c.shares(total, weights, counts)
@@ -110,32 +81,6 @@ func (c constraints) gains(total int, weights, counts []int) []int {
 		room[w] -= counts[w]
 	}
 	return room
-}
-
-// shareOut gives those of the shards that have no successor one that has room: the current one, or
-// else each in turn.
-func shareOut(shards, room, current, successors []int) {
-	for _, i := range shards {
-		if w := successors[i]; w != none {
-			room[w]--
-		}
-	}
-
-	for _, i := range shards {
-		if w := current[i]; successors[i] == none && w != none && room[w] > 0 {
-			successors[i] = w
-			room[w]--
-		}
-	}
-
-	next := roundRobin(room)
-	for _, i := range shards {
-		if successors[i] == none {
-			if successors[i] = next(); successors[i] != none {
-				room[successors[i]]--
-			}
-		}
-	}
 }
 
 func countOwned(workers int, owners []int) []int {
@@ -148,13 +93,31 @@ func countOwned(workers int, owners []int) []int {
 	return counts
 }
 
-// shares returns how many of total shards each worker gets. A worker whose share is above its limit
-// gets that, and the others divide the rest.
+// shares returns how many of total shards each worker gets. Shares are rounded up first for workers
+// that have so many shards already, since that saves a move.
 func (c constraints) shares(total int, weights, counts []int) []int {
 	if c.spread {
 		counts = make([]int, len(weights))
 	}
 
+	shares, fractions, left := c.divide(total, weights)
+	saved := func(f fraction) int { return oneIf(counts[f.worker] > shares[f.worker]) }
+	slices.SortFunc(fractions, func(a, b fraction) int {
+		return cmp.Or(saved(b)-saved(a), b.remainder-a.remainder, counts[b.worker]-counts[a.worker], a.worker-b.worker)
+	})
+
+	for _, f := range fractions[:left] {
+		shares[f.worker]++
+	}
+	return shares
+}
+
+// fraction is the part of a worker's share that is less than a shard.
+type fraction struct{ worker, remainder int }
+
+// divide returns each worker's share of total shards, rounded down, and the fractions of which left
+// must be rounded up. A worker whose share is above its limit gets that, and the others divide the rest.
+func (c constraints) divide(total int, weights []int) (shares []int, fractions []fraction, left int) {
 	weights = slices.Clone(weights)
 	var full []int
 	for before := -1; len(full) > before; {
@@ -167,14 +130,25 @@ func (c constraints) shares(total int, weights, counts []int) []int {
 		}
 	}
 
-	result := make([]int, len(weights))
-	if sumOf(weights) > 0 {
-		result = divide(total, weights, counts)
-	}
+	shares = make([]int, len(weights))
 	for _, w := range full {
-		result[w] = c.limits[w]
+		shares[w] = c.limits[w]
 	}
-	return result
+	sum := sumOf(weights)
+	if sum == 0 {
+		return shares, nil, 0
+	}
+
+	fractions, left = make([]fraction, 0, len(weights)), total
+	for w, weight := range weights {
+		share, remainder := total*weight/sum, total*weight%sum
+		shares[w] += share
+		left -= share
+		if remainder > 0 {
+			fractions = append(fractions, fraction{w, remainder})
+		}
+	}
+	return shares, fractions, left
 }
 
 func sumOf(weights []int) (sum int) {
@@ -182,33 +156,6 @@ func sumOf(weights []int) (sum int) {
 		sum += weight
 	}
 	return sum
-}
-
-// divide returns how many of total shards each worker gets. Shares are rounded up first for workers
-// that have so many shards already, since that saves a move.
-func divide(total int, weights, counts []int) []int {
-	sum := sumOf(weights)
-
-	type fraction struct{ worker, saved, remainder int }
-	var fractions []fraction
-	result, left := make([]int, len(weights)), total
-	for w, weight := range weights {
-		result[w] = total * weight / sum
-		left -= result[w]
-
-		if remainder := total * weight % sum; remainder > 0 {
-			saved := min(max(counts[w]-result[w], 0), 1)
-			fractions = append(fractions, fraction{w, saved, remainder})
-		}
-	}
-
-	slices.SortFunc(fractions, func(a, b fraction) int {
-		return cmp.Or(b.saved-a.saved, b.remainder-a.remainder, counts[b.worker]-counts[a.worker], a.worker-b.worker)
-	})
-	for _, f := range fractions[:left] {
-		result[f.worker]++
-	}
-	return result
 }
 
 // roundRobin returns a function that returns the workers with room in turn, and none when no room

@@ -41,5 +41,7 @@
 // a trial; see package rules.
 //
 // Successors are chosen so that the shards are balanced again when a worker or a zone is gone. They are in
-// another zone than the owner, if possible.
+// another zone than the owner, if possible. Where that leaves a choice, it falls on the worker that is the
+// successor of the fewest shards for its weight, so that a loss of several workers is spread, too. A
+// successor stays unless another would be less used even with its shard.
 package plan

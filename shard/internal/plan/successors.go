@@ -1,0 +1,237 @@
+package plan
+
+import (
+	"math"
+	"slices"
+)
+
+// succession is the state of assignSuccessors.
+type succession struct {
+	constraints
+
+	// For each worker.
+	weights []int
+	owned   [][]int
+	counts  []int // of owned
+	awaited []int // of how many shards it is the successor
+
+	// For each shard.
+	current, successors []int
+}
+
+// takeover has the shards that pass to their successors when one worker or zone is gone.
+type takeover struct {
+	shards []int
+	ties   []tie
+}
+
+// tie is a worker whose share after a takeover may as well be rounded up as down.
+type tie struct {
+	worker int
+	room   int // how many more of the shards it may get; 0 if its share is rounded up
+}
+
+// assignSuccessors returns the successor of each shard; see assign.
+func assignSuccessors(weights []int, c constraints, owners, current []int) []int {
+	s := &succession{
+		constraints: c,
+		weights:     weights,
+		owned:       make([][]int, len(weights)),
+		counts:      countOwned(len(weights), owners),
+		awaited:     countOwned(len(weights), current),
+		current:     current,
+		successors:  slices.Repeat([]int{none}, len(owners)),
+	}
+	for i, owner := range owners {
+		if owner != none {
+			s.owned[owner] = append(s.owned[owner], i)
+		}
+	}
+
+	// Zones come first, so a successor is in its owner's zone only if the others have no room.
+	var takeovers []takeover
+	for _, workers := range workersByZone(c.zones) {
+		takeovers = append(takeovers, s.planTakeover(workers...))
+	}
+	for w := range weights {
+		takeovers = append(takeovers, s.planTakeover(w))
+	}
+
+	// The current successors may be few, as after a roll-out with one spare worker. The loop ends, because
+	// each change lowers the sum of awaited*(awaited+1)/weight.
+	s.awaited = countOwned(len(weights), s.successors)
+	for changed := true; changed; {
+		changed = false
+		for _, t := range takeovers {
+			for s.relieve(t) {
+				changed = true
+			}
+		}
+	}
+	return s.successors
+}
+
+// planTakeover chooses the successors that the shards of these workers still lack, so that the shards
+// are balanced again when all of them are gone.
+func (s *succession) planTakeover(gone ...int) (t takeover) {
+	// The shards of one owner are adjacent and so take turns. That spreads its loss alone, too.
+	var chosen []int
+	for _, w := range gone {
+		for _, i := range s.owned[w] {
+			if s.successors[i] == none {
+				t.shards = append(t.shards, i)
+			} else {
+				chosen = append(chosen, s.successors[i])
+			}
+		}
+	}
+	if t.shards == nil {
+		return t
+	}
+
+	room, tied, left := s.gainsWithout(gone)
+	for _, w := range chosen {
+		room[w]--
+	}
+	tied = slices.DeleteFunc(tied, func(w int) bool { return room[w] < 0 })
+
+	present := make([]int, len(room))
+	for _, i := range t.shards {
+		if w := s.current[i]; w != none {
+			present[w]++
+			s.awaited[w]--
+		}
+	}
+
+	// Round up where that keeps a successor, and then for the least used workers.
+	left = min(left, len(tied))
+	sortFirst(tied, left, func(a, b int) int {
+		if keeps := oneIf(present[b] > room[b]) - oneIf(present[a] > room[a]); keeps != 0 {
+			return keeps
+		}
+		return s.compareUse(a, room[a]+1, b, room[b]+1)
+	})
+	for _, w := range tied[:left] {
+		room[w]++
+	}
+
+	shareOut(t.shards, room, s.current, s.successors)
+	for _, i := range t.shards {
+		if w := s.successors[i]; w != none {
+			s.awaited[w]++
+		}
+	}
+
+	t.ties = make([]tie, len(tied))
+	for n, w := range tied {
+		t.ties[n] = tie{worker: w, room: room[w] + oneIf(n >= left)}
+	}
+	return t
+}
+
+// gainsWithout returns how many shards each worker gains when some are gone. Any left of the workers in
+// tied gain one more.
+func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
+	others, lost := slices.Clone(s.weights), 0
+	for _, w := range gone {
+		others[w], lost = 0, lost+s.counts[w]
+	}
+	if s.spread { // the next plan would undo any other rounding
+		return s.gains(len(s.successors), others, s.counts), nil, 0
+	}
+
+	gains, fractions, left := s.divide(len(s.successors), others)
+	for w := range gains {
+		gains[w] -= s.counts[w]
+	}
+	if left == 0 {
+		return gains, nil, 0
+	}
+
+	// A share is rounded up first if that saves a move, and then by how many shards the worker is short of
+	// its part of the lost ones. Remainders do not count: they favor the same workers after every loss.
+	claims, sum := make([]int, len(fractions)), sumOf(others)
+	for n, f := range fractions {
+		claims[n] = math.MaxInt
+		if gain := gains[f.worker]; gain >= 0 {
+			claims[n] = (lost*others[f.worker]+sum-1)/sum - gain
+		}
+	}
+	sorted := slices.Clone(claims)
+	slices.Sort(sorted)
+	threshold := sorted[len(sorted)-left]
+
+	tied = make([]int, 0, len(fractions))
+	for n, f := range fractions {
+		if claims[n] > threshold {
+			gains[f.worker]++
+			left--
+		} else if claims[n] == threshold {
+			tied = append(tied, f.worker)
+		}
+	}
+	return gains, tied, left
+}
+
+// relieve passes one shard from the most used of the tied successors to the least used one, if that is
+// more even. It reports whether it did.
+func (s *succession) relieve(t takeover) bool {
+	var from, to *tie
+	for n, c := range t.ties {
+		switch {
+		case c.room == 0 && (from == nil || s.compareUse(c.worker, 0, from.worker, 0) > 0):
+			from = &t.ties[n]
+		case c.room > 0 && (to == nil || s.compareUse(c.worker, 1, to.worker, 1) < 0):
+			to = &t.ties[n]
+		}
+	}
+	if from == nil || to == nil || s.compareUse(to.worker, 1, from.worker, 0) >= 0 {
+		return false
+	}
+
+	n := slices.IndexFunc(t.shards, func(i int) bool { return s.successors[i] == from.worker })
+	s.successors[t.shards[n]] = to.worker
+	from.room++
+	to.room--
+	s.awaited[from.worker]--
+	s.awaited[to.worker]++
+	return true
+}
+
+// compareUse compares the awaited shards per weight of two workers, if each had so many more.
+func (s *succession) compareUse(a, moreA, b, moreB int) int {
+	return (s.awaited[a]+moreA)*s.weights[b] - (s.awaited[b]+moreB)*s.weights[a]
+}
+
+// sortFirst moves the n lowest workers to the front, in stable order. For a small n, that is much faster
+// than sorting all.
+func sortFirst(workers []int, n int, compare func(a, b int) int) {
+	for i, w := range workers {
+		at := min(i, n)
+		workers[i] = workers[at]
+		for ; at > 0 && compare(w, workers[at-1]) < 0; at-- {
+			workers[at] = workers[at-1]
+		}
+		workers[at] = w
+	}
+}
+
+// shareOut gives each of the shards a successor that has room: the current one, or else each in turn.
+// It reduces the room.
+func shareOut(shards, room, current, successors []int) {
+	for _, i := range shards {
+		if w := current[i]; w != none && room[w] > 0 {
+			successors[i] = w
+			room[w]--
+		}
+	}
+
+	next := roundRobin(room)
+	for _, i := range shards {
+		if successors[i] == none {
+			if successors[i] = next(); successors[i] != none {
+				room[successors[i]]--
+			}
+		}
+	}
+}
