@@ -18,39 +18,48 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// fleet has machines with one configuration and no peers file, in virtual time. alpha, bravo and
-// charlie are the seeds, at the addresses 1 to 3.
+// fleet has machines with one configuration, by default without a peers file, in virtual time.
+// alpha, bravo and charlie are the seeds, at the addresses 1 to 3.
 type fleet struct {
 	*recorder
 	network *memnet.Network
 	disks   map[string]*memdisk.Disk
 	seeds   [3]*kith.Node
+
+	configure func(*fleet, *kith.Config) // completes each configuration
 }
 
-func runFleet(t *testing.T, main func(*fleet)) {
+func runFleet(t *testing.T, main func(*fleet)) { runFleetWith(t, func(*fleet, *kith.Config) {}, main) }
+
+func runFleetWith(t *testing.T, configure func(*fleet, *kith.Config), main func(*fleet)) {
 	bubble.Test(t, func(t *testing.T) {
-		f := &fleet{recorder: record(t), network: memnet.New(1), disks: map[string]*memdisk.Disk{}}
+		f := &fleet{recorder: record(t), network: memnet.New(1), disks: map[string]*memdisk.Disk{}, configure: configure}
 		f.network.SetDefault(memnet.Conditions{Delay: time.Millisecond})
 		t.Cleanup(func() {
 			f.network.Close()
 			time.Sleep(time.Minute) // goroutines of memberlist end at their next tick
 		})
 
-		started := make(chan error, len(f.seeds))
-		for i := range f.seeds {
-			cfg := f.config(nodeNames[i], i+1)
-			go func() {
-				var err error
-				f.seeds[i], err = f.start(cfg)
-				started <- err
-			}()
-		}
-		for range f.seeds {
-			f.must(<-started)
-		}
-		time.Sleep(3 * time.Second)
+		f.startSeeds()
 		main(f)
 	})
+}
+
+// startSeeds starts the seeds together, and lets them settle.
+func (f *fleet) startSeeds() {
+	started := make(chan error, len(f.seeds))
+	for i := range f.seeds {
+		cfg := f.config(nodeNames[i], i+1)
+		go func() {
+			var err error
+			f.seeds[i], err = f.start(cfg)
+			started <- err
+		}()
+	}
+	for range f.seeds {
+		f.must(<-started)
+	}
+	time.Sleep(3 * time.Second)
 }
 
 func fleetAddress(n int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(n)}) }
@@ -71,6 +80,7 @@ func (f *fleet) config(name string, address int) kith.Config {
 		f.t.Fatal("this release lacks Config.Expect")
 	}
 	expect.SetInt(3)
+	f.configure(f, &cfg)
 	return cfg
 }
 
