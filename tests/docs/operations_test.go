@@ -20,24 +20,44 @@ import (
 
 var update = flag.Bool("docs.update", false, "replace the output of commands in docs/operations.md by what they print now")
 
-// TestOperations runs docs/operations.md: the commands in blocks marked "console", in order, each on the machine that the prompt names, and
-// compares what they print. Numbers and IDs may differ.
+// forAgents applies the page's table for agents.
+var forAgents = strings.NewReplacer(
+	"/etc/peers.json", "/etc/kith/peers.json",
+	"/etc/shop.key", "/etc/kith/key",
+	":/etc/\n", ":/etc/kith/\n",
+	" /etc/shop.env", "",
+	"sudo -u shop ", "",
+	"shop", "kith",
+)
+
+// forShop turns the output of agents into that of the page's program.
+var forShop = strings.NewReplacer(
+	"/etc/kith/peers.json", "/etc/peers.json",
+	"/etc/kith/key", "/etc/shop.key",
+	"/var/lib/kith", "/var/lib/shop",
+)
+
+// TestOperations runs the blocks marked "console" of docs/operations.md with agents: their first start, and
+// then the others in order. It runs each command on the machine that the prompt names, and compares what
+// it prints. Numbers and IDs may differ. tests/install runs the page with its own program, under systemd.
 func TestOperations(t *testing.T) {
 	long.Test(t)
 	const path = root + "/docs/operations.md"
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
+	text := readFile(t, path)
+	startAt, joinAt := strings.Index(text, "### First start"), strings.Index(text, "### Join without an edit")
+	if startAt < 0 || joinAt < startAt {
+		t.Fatal("the page does not end with the sections for agents")
 	}
-	site := newSite(t)
-	out := regexp.MustCompile("(?ms)^```console\n.*?^```$").ReplaceAllStringFunc(string(text), func(block string) string {
-		body := strings.TrimSuffix(strings.TrimPrefix(block, "```console\n"), "```")
-		return "```console\n" + site.session(t, body) + "```"
-	})
+
+	site, unchanged := newSite(t), strings.NewReplacer()
+	firstStart := site.follow(t, text[startAt:joinAt], unchanged)
+	tasks := site.follow(t, text[:startAt], forShop)
+	join := site.follow(t, text[joinAt:], unchanged)
+
 	if !*update {
 		return
 	}
-	if err := os.WriteFile(path, []byte(out), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(tasks+firstStart+join), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -88,10 +108,18 @@ func (s *site) add(t *testing.T, name string, i int) {
 	s.machines[name] = m
 }
 
-// session runs the commands of a block, and returns it with the present output.
-func (s *site) session(t *testing.T, block string) string {
+// follow runs a part of the page, and returns it with the present output, to which it applies shown.
+func (s *site) follow(t *testing.T, text string, shown *strings.Replacer) string {
+	return regexp.MustCompile("(?ms)^```console\n.*?^```$").ReplaceAllStringFunc(text, func(block string) string {
+		body := strings.TrimSuffix(strings.TrimPrefix(block, "```console\n"), "```")
+		return "```console\n" + s.session(t, body, shown) + "```"
+	})
+}
+
+// session is follow for the body of one block.
+func (s *site) session(t *testing.T, block string, shown *strings.Replacer) string {
 	var out strings.Builder
-	prompt := regexp.MustCompile(`(?m)^(\w+)\$ (.*)\n`)
+	prompt := regexp.MustCompile(`(?m)^(\w+)\$ (.*\n)`)
 	commands := prompt.FindAllStringSubmatchIndex(block, -1)
 	for i, c := range commands {
 		end := len(block)
@@ -99,8 +127,8 @@ func (s *site) session(t *testing.T, block string) string {
 			end = commands[i+1][0]
 		}
 		name, command, want := block[c[2]:c[3]], block[c[4]:c[5]], block[c[1]:end]
-		out.WriteString(block[c[0]:c[1]])
-		out.WriteString(s.machines[name].do(t, command, want))
+		got := s.machines[name].do(t, strings.TrimSpace(forAgents.Replace(command)), forAgents.Replace(want))
+		out.WriteString(block[c[0]:c[1]] + shown.Replace(got))
 	}
 	return out.String()
 }
@@ -151,11 +179,11 @@ func (m *machine) run(t *testing.T, command string) (string, error) {
 // systemctl does what systemd does with examples/deploy/kith.service.
 func (m *machine) systemctl(t *testing.T, verb string) {
 	t.Helper()
-	if verb != "start" {
+	if verb != "start" && verb != "enable --now" {
 		m.agent.Signal(os.Interrupt)
 		m.agent.Wait()
 	}
-	if verb != "stop" {
+	if verb != "stop" && verb != "disable --now" {
 		m.agent = start(t, filepath.Join(m.dir, "root"), m.environment(), "sh", "-c", "exec "+m.translate(unitCommand(t))+m.flags())
 		wait.Until(t, "the agent of "+m.name+" is ready", func() bool { return m.agent.contains("ready name=") })
 	}
@@ -192,9 +220,6 @@ func (m *machine) restore(output string) string {
 			host, port := parts[1], "7000"
 			if parts[2] == strconv.Itoa(m.port) || strings.Contains(line, "(pid ") {
 				port = "6000"
-			}
-			if strings.Contains(line, " delta ") { // it has joined from the address of alpha, where the ports were in use
-				host = "4"
 			}
 			documented := "10.0.0." + host + ":" + port
 			if parts[3] != "" {

@@ -18,20 +18,17 @@ var (
 	savedFile      = regexp.MustCompile("(?s)as `([\\w.]+)`:\n\n```\\w+\n(.*?)```")
 	consoleBlock   = regexp.MustCompile("(?s)```console\n.*?```")
 	consoleCommand = regexp.MustCompile(`(?m)^(\w+)\$ (.*)$`)
-	copyCommand    = regexp.MustCompile(`^scp (.*) root@(\w+):$`)
+	copyCommand    = regexp.MustCompile(`^scp (.*) (?:root@)?(\w+):(\S*)$`)
+	wholeProgram   = regexp.MustCompile("(?s)```go\n(package main.*?)```")
 )
 
 // TestDeployGuide follows docs/deploy.md on machines with a real systemd, once for each way to list
-// the replicas. It then follows parts of docs/operations.md, as that page says for such a service.
+// the replicas. It then follows docs/operations.md, and installs the program of docs/embedding.md.
 func TestDeployGuide(t *testing.T) {
 	long.Test(t)
 	guide := strings.ReplaceAll(readFile(t, checkout(t), "docs/deploy.md"), "https://config.example.org", "http://10.1.0.254")
-	operations := strings.NewReplacer(
-		"start kith\n", "start shop\n",
-		"stop kith\n", "stop shop\n",
-		"/var/lib/kith", "/var/lib/shop",
-		"$ kith recover", "$ setpriv --reuid shop --regid shop --clear-groups kith recover", // the systems have no sudo
-	).Replace(readFile(t, checkout(t), "docs/operations.md"))
+	operations := strings.ReplaceAll(readFile(t, checkout(t), "docs/operations.md"),
+		"sudo -u shop", "setpriv --reuid shop --regid shop --clear-groups") // the systems have no sudo
 
 	files := t.TempDir()
 	for _, m := range savedFile.FindAllStringSubmatch(guide, -1) {
@@ -41,6 +38,10 @@ func TestDeployGuide(t *testing.T) {
 	sh.run("go", "build", "-o", filepath.Join(files, "shop"), filepath.Join(files, "main.go"))
 	sh.run("go", "build", "-o", filepath.Join(files, "kith"), "./cmd/kith")
 	sh.run("go", "build", "-o", filepath.Join(files, "lists"), "./tests/install/testdata/shop")
+
+	source := filepath.Join(t.TempDir(), "main.go")
+	must(t, os.WriteFile(source, []byte(wholeProgram.FindStringSubmatch(readFile(t, checkout(t), "docs/embedding.md"))[1]), 0o600))
+	sh.run("go", "build", "-o", filepath.Join(files, "embedding"), source)
 
 	for name, sections := range map[string][]string{
 		"file":        {"A file in /etc"},
@@ -56,11 +57,23 @@ func TestDeployGuide(t *testing.T) {
 			s.follow(guide, "4. Start", "5. Prevent a second cluster")
 			s.checkCluster()
 
-			for _, section := range []string{"Replace a machine", "Back up", "Restore", "The majority is lost"} {
+			if name == "file" {
+				s.addAndRemove(guide, operations)
+			}
+			for _, section := range []string{"Replace a machine", "Upgrade", "Back up", "Restore", "The majority is lost"} {
 				s.follow(operations, section)
 				s.checkCluster()
 			}
+
+			s.do(s.machines["laptop"], "scp embedding root@alpha:")
+			s.machines["alpha"].run("install embedding /usr/local/bin/shop; systemctl restart shop")
+			s.checkCluster()
+
 			if name == "file" {
+				for range 3 {
+					s.follow(operations, "Change the key")
+				}
+				s.moveBravo(operations)
 				s.replaceUnderNewName(operations)
 			}
 		})
@@ -73,6 +86,10 @@ type site struct {
 	machines map[string]system
 }
 
+// prepareMachine begins the first script of each system of a site.
+const prepareMachine = `ip address del 10.0.0.1/32 dev lo; mkdir -p /usr/local/bin /etc/systemd/system
+	echo 'PATH=/usr/local/bin:$PATH' >.profile; `
+
 // newSite gives the laptop all files of a directory.
 func newSite(t *testing.T, files string) site {
 	laptop := bootSystem(t)
@@ -84,20 +101,23 @@ func newSite(t *testing.T, files string) site {
 		laptop.upload(filepath.Join(files, entry.Name()), entry.Name())
 	}
 
-	const prepare = `ip address del 10.0.0.1/32 dev lo; mkdir -p /usr/local/bin /etc/systemd/system
-		echo 'PATH=/usr/local/bin:$PATH' >.profile; `
-	laptop.run(prepare + `install kith lists /usr/local/bin
+	laptop.run(prepareMachine + `install kith lists /usr/local/bin
 		ip link add lan up type bridge; ip address add 10.1.0.254/8 dev lan
 		systemd-run /usr/local/bin/lists /root`)
 
 	for i, name := range replicaNames {
-		m := bootSystem(t)
-		s.machines[name] = m
-		newShell(t, files).run("nsenter", "--target", laptop.pid, "--net",
-			"ip", "link", "add", "name", name, "up", "master", "lan", "type", "veth", "peer", "name", "eth0", "netns", m.pid)
-		m.run(prepare + fmt.Sprintf("hostname %s; ip address add 10.0.0.%d/8 dev eth0; ip link set eth0 up", name, i+1))
+		s.addMachine(name, i+1)
 	}
 	return s
+}
+
+// addMachine boots a machine at 10.0.0.host.
+func (s site) addMachine(name string, host int) {
+	m := bootSystem(s.t)
+	s.machines[name] = m
+	newShell(s.t, s.t.TempDir()).run("nsenter", "--target", s.machines["laptop"].pid, "--net",
+		"ip", "link", "add", "name", name, "up", "master", "lan", "type", "veth", "peer", "name", "eth0", "netns", m.pid)
+	m.run(prepareMachine + fmt.Sprintf("hostname %s; ip address add 10.0.0.%d/8 dev eth0; ip link set eth0 up", name, host))
 }
 
 // follow runs the commands below these headings of a page.
@@ -130,11 +150,13 @@ func (s site) do(m system, command string) {
 	switch copied := copyCommand.FindStringSubmatch(command); {
 	case copied != nil:
 		for file := range strings.FieldsSeq(copied[1]) {
-			s.machines[copied[2]].upload(filepath.Join("/proc", m.pid, "root/root", file), file)
+			// Like scp, this keeps the owner and mode of a file that exists.
+			target := s.machines[copied[2]].hostPath(copied[3] + filepath.Base(file))
+			must(s.t, os.WriteFile(target, []byte(readFile(s.t, m.hostPath(file))), 0o644))
 		}
 	case strings.HasPrefix(command, "export "):
 		m.run("echo " + command + " >>.profile")
-	case strings.HasPrefix(command, "kith get "), command == "kith peers explain":
+	case strings.HasPrefix(command, "kith get "), command == "kith peers explain", command == "kith nodes":
 		m.await(". ./.profile; " + command)
 	default:
 		m.run(fmt.Sprintf(". ./.profile; timeout %.0f sh -e <<'END'\n%s\nEND", wait.Patience.Seconds(), command))
@@ -149,14 +171,35 @@ func (s site) checkCluster() {
 	}
 }
 
+// addAndRemove sets delta up as the guide does with the other machines, adds it, and removes it.
+func (s site) addAndRemove(guide, operations string) {
+	s.addMachine("delta", 4)
+	forDelta := strings.NewReplacer("laptop$ kith keygen", "", "root@alpha", "root@delta", "each$", "delta$")
+	s.follow(forDelta.Replace(guide), "2. Install it")
+
+	s.follow(operations, "Add a machine")
+	s.machines["delta"].await(". ./.profile; STATE_DIRECTORY=/var/lib/shop kith get motd")
+	s.checkCluster()
+
+	s.follow(operations, "Remove a machine")
+	s.checkCluster()
+}
+
+// moveBravo gives bravo the address of the page's example.
+func (s site) moveBravo(operations string) {
+	s.machines["bravo"].run("systemctl stop shop; ip address flush dev eth0; ip address add 10.0.0.6/8 dev eth0")
+	s.follow(operations, "Move a node to another address")
+	s.checkCluster()
+}
+
 // replaceUnderNewName empties charlie, and gives it the name and address of the page's example.
 func (s site) replaceUnderNewName(operations string) {
 	alpha, charlie := s.machines["alpha"], s.machines["charlie"]
 	charlie.run(`systemctl stop shop; rm -r /var/lib/shop; hostname foxtrot
 		ip address flush dev eth0; ip address add 10.0.0.8/8 dev eth0`)
 
-	s.do(alpha, regexp.MustCompile("kith peers replace [^`]+").FindString(operations)+" --file /etc/peers.json")
-	charlie.upload(filepath.Join("/proc", alpha.pid, "root/etc/peers.json"), "peers.json")
+	s.do(alpha, regexp.MustCompile("kith peers replace [^`]+").FindString(operations))
+	charlie.upload(alpha.hostPath("/etc/peers.json"), "peers.json")
 	charlie.run("install -m 644 peers.json /etc; systemctl start shop")
 
 	s.checkCluster()

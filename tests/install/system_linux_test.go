@@ -134,8 +134,16 @@ func (s system) await(script string) {
 	})
 }
 
+// hostPath returns the test's path to a file of the system. A relative name is in root's home directory.
+func (s system) hostPath(name string) string {
+	if !filepath.IsAbs(name) {
+		name = filepath.Join("/root", name)
+	}
+	return filepath.Join("/proc", s.pid, "root", name)
+}
+
 // upload copies a file to the home directory of the system's root.
 func (s system) upload(path, name string) {
 	s.t.Helper()
-	must(s.t, os.WriteFile(filepath.Join("/proc", s.pid, "root/root", name), []byte(readFile(s.t, path)), 0o644))
+	must(s.t, os.WriteFile(s.hostPath(name), []byte(readFile(s.t, path)), 0o644))
 }
