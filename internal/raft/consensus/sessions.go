@@ -83,8 +83,8 @@ func (h sessionHost) Wait(ctx context.Context, ready <-chan struct{}) error {
 
 func (h sessionHost) Failed(err error, result outcome.Outcome) error { return h.c.failed(err, result) }
 
-// renewAtSuccessor sends a renewal of a late node to the other voters too. One of them may lead already,
-// which this node would learn a delay later (S22). The rest ignore it.
+// renewAtSuccessor sends a renewal to the other voters too, if this node runs 250 ms late or more. One of
+// them may lead already, which this node would learn a delay later (S22). The rest ignore it.
 func (c *core) renewAtSuccessor(r session.Request) {
 	if c.late.Peak() < timeouts.RenewRetry || c.renewsBehindWrites() {
 		return

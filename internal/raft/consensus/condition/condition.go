@@ -14,6 +14,9 @@
 //
 // A far voter becomes Unfed up to 6 s later, because leadership takes longer to move for it.
 //
+// An overload is not a symptom. A node reports one if results arrive, but its queue has not been empty
+// for 3 s + 8 delays. So does a leader that commits while its oldest proposal has waited that long.
+//
 // A node needs no answer and no Raft loop to find these. Package verdict has the leader's view of other
 // members, with words of its own.
 package condition

@@ -21,6 +21,9 @@
 // A silent leader goes on as soon as a majority of its present voters has answered. An election needs no
 // late leader if the others are a punctual majority: their delay and fsync are a quarter of its delay at most.
 //
+// When the shortest session gets a longer TTL, followers count that 3 s after its commit. By then its
+// holder has renewed with it.
+//
 // A shorter configured timeout makes a leader's heartbeats more frequent, and its followers less patient. A
 // heartbeat that is in time only for the default restores that for 10 s. A leader always waits as long as by
 // default, because its step down helps no other node.

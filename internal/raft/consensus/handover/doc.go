@@ -14,7 +14,8 @@
 //
 // The first reason that is due applies. In a busy program, the times grow by scheduling delays. The first
 // two reasons need a report that has arrived after their time. Busy also waits until all sessions would
-// outlast the election.
+// outlast the election. Its successor's latest fsyncs, within the last 30 s, may exceed the leader's by
+// three of the leader's delays, and by 500 ms at most.
 //
 // A successor hears and answers the leader, has stored entries of its term, and does not stop. The best one
 // has, in this order: the best verdict, a recent answer, the most links, the least scheduling delay,

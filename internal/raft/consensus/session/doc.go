@@ -5,6 +5,17 @@
 // a renewal only after a majority has confirmed that it still leads. The holder counts from when it
 // sent the renewal. Clocks run through suspend, and may be wrong by [ClockError].
 //
+// # When renewals pause
+//
+// A node that cannot use its locks stops renewing (S21). In a busy program, these times grow by
+// scheduling delays. Renewals pause while:
+//
+//   - the node is Hung or Unfed; package condition has the times;
+//   - it has not applied the session's last grant or revocation, 2 s after the leader named that
+//     revision in a confirmation;
+//   - it lacks an entry that it knew to be committed 2 s before the last confirmation. This applies
+//     only with a leader of 0.5.0 or earlier, which names no revision.
+//
 // # From delays to a TTL
 //
 // A node's own session must outlast the replacement of a silent leader, so it stretches while that
