@@ -50,25 +50,28 @@ type Config struct {
 	// of them forms the cluster, and the others join it. If no node answers, the list applies.
 	// The status and the log warn if an address leads to another cluster.
 	Join string
-	// Expect lets new nodes with the same Join form a cluster without a peers file. It is the least
-	// number of nodes for that, the same on all, usually 3. With 0, Join alone never forms a cluster.
+	// Expect lets new nodes form a cluster without a peers file. Give all nodes the same Join, with
+	// the addresses of the first nodes, and set Expect to their number:
 	//
-	// A node without state asks every address that Join resolves to, and joins any cluster that it
-	// finds. Otherwise the nodes form one when all addresses answer, and at least Expect nodes have
-	// all found each other there. Further nodes join. Start waits for this as long as its context
-	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
-	// addresses in Join, unless JoinPort is set. If the list has a stopped member at that address,
-	// the node takes the address, and logs how to remove that member. Remove it by name, because its
-	// former address now belongs to the running node. With JoinPort, or with a name
-	// that is listed elsewhere, it waits instead until that entry moves or is removed. For nodes
-	// that share a machine or have a peers file, see "A reused address" in docs/reference/nodes.md.
-	// A name in Join whose first part is the node's name serves as Advertise.
+	//	Config{Join: "alpha:7000,bravo:7000,charlie:7000", Expect: 3}
 	//
-	// If enough new nodes find only each other, they form a second cluster. So prefer fixed names
-	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.
-	// Observers do not count; one that Join leads to needs Expect and JoinPort, so that it answers.
-	// Expect has no effect on a member, or on a node with a peers file or a list server, except as
-	// WritePeers describes.
+	// A node without state asks every address in Join, and joins any cluster that it finds. If
+	// there is none, the nodes form one when all addresses answer and at least Expect nodes have
+	// found each other. Observers do not count. Start blocks until then, or until its context
+	// ends, and logs what is missing. With Expect 0, Join alone never forms a cluster.
+	//
+	// If enough new nodes find only each other, they form a second cluster. To prevent that, set
+	// NoBootstrap once the cluster exists, and avoid a DNS name whose records omit stopped nodes.
+	//
+	// The node uses the control port in Join, unless JoinPort is set. If Join has a host name that
+	// matches the node, such as alpha.example.org for alpha, that is the default of Advertise. An
+	// observer whose address is in Join needs Expect and JoinPort to answer there.
+	//
+	// Remove a stopped member by its name before a new node gets its address. Otherwise the new
+	// node takes the address over or waits; see "A reused address" in docs/reference/nodes.md.
+	//
+	// A node ignores Expect if it is a member already, or has a peers file or a list server.
+	// WritePeers describes the one exception.
 	Expect int
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
 	// the ports of the member that it asks or, on the same machine, the next free ones of the list.

@@ -17,7 +17,7 @@
 // Most programs set no more than these fields of [Config]:
 //
 //   - Name is this node's name in the peers list.
-//   - PeersPath is the file with that list.
+//   - PeersPath is the file with that list, such as /etc/peers.json.
 //   - Join is the address of a member, for a node without that file.
 //   - Key is the cluster key, which nodes beyond loopback need.
 //   - Dir is the directory for this node's state.
@@ -30,6 +30,7 @@
 //   - [Node.Lock] excludes other replicas, and [Node.Group] elects a leader.
 //   - [Node.Shards] divides work among the replicas.
 //   - [Node.Handle] and [Node.Call] serve and send requests.
+//   - Package forward runs HTTP requests on the leader of a group or the owner of a shard.
 //   - [Node.Publish] and [Node.Subscribe] send and receive publications.
 //   - [Node.Status] describes the cluster and its problems.
 //
@@ -37,10 +38,13 @@
 //
 // # Starting without settings
 //
-// [Start] with the zero [Config] finds the peers file (package peers describes where), finds this
-// host in it, and contacts the other peers. Without a peers file the node is standalone: a cluster
-// of one on loopback, in memory, which suits development. If the configuration shows that the node
-// belongs to a cluster, a missing file is [ErrNoPeers] instead.
+// [Start] with the zero [Config] finds the peers file, finds this host in it, and contacts the
+// other peers. The file is $PEERS_PATH, or peers.json in one of the directories that package peers
+// lists. The last choice is /etc/peers.json, if it lists this node. Set PEERS_PATH in production.
+//
+// Without a peers file the node is standalone: a cluster of one on loopback, in memory, which suits
+// development. If the configuration shows that the node belongs to a cluster, a missing file is
+// [ErrNoPeers] instead.
 //
 // # Three sources of truth
 //

@@ -42,7 +42,7 @@ import (
 const Version = "0.10.0-dev"
 
 // Node is this process's part of the cluster. Use [Start] to create one. Its methods are safe for
-// concurrent use, and only those that take a context block.
+// concurrent use, and only [Node.Close] and those that take a context block.
 type Node struct {
 	cfg  Config
 	host host.Host
@@ -107,8 +107,8 @@ func (n *Node) Name() string { return n.endpoint.Self.Name }
 // has moved by itself is the present one, once the list has it.
 func (n *Node) Self() *peers.Peer { return n.endpoint.EntryAt(n.link.Addr().Addr(), n.list.Get()) }
 
-// Sys returns the replicated state for other packages of this module, such as httpapi. It is not
-// part of the stable API.
+// Sys returns the replicated state for other packages of this module, such as httpapi. Its result
+// has an internal type, whose methods can change. Applications use [Node.KV] and [Node.Lock].
 func (n *Node) Sys() remote.Replica { return n.raft }
 
 // KV returns the cluster's keys. Its calls wait for the cluster as [Node.Ready] does.
