@@ -38,14 +38,23 @@ func loadResult(root, suite string) (result, error) {
 	return r, nil
 }
 
-// generate returns the texts of the documents for the stored results, by path.
-func generate(root string) (map[string]string, error) {
+// loadResults reads the stored results of all suites.
+func loadResults(root string) (results, error) {
 	all := make(results)
 	for _, s := range suites {
 		var err error
 		if all[s.name], err = loadResult(root, s.name); err != nil {
 			return nil, err
 		}
+	}
+	return all, nil
+}
+
+// generate returns the texts of the documents for the stored results, by path.
+func generate(root string) (map[string]string, error) {
+	all, err := loadResults(root)
+	if err != nil {
+		return nil, err
 	}
 
 	sections := all.sections()

@@ -45,7 +45,10 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	if *renderOnly {
-		return writeDocuments(r.root)
+		if err := writeDocuments(r.root); err != nil {
+			return err
+		}
+		return printComparison(r.root)
 	}
 	// Find a wrong directory or a broken marker now, not after the measurements.
 	if _, err := generate(r.root); err != nil {
@@ -68,7 +71,20 @@ func run(ctx context.Context, args []string) (err error) {
 		}
 		return errors.Join(err, writeDocuments(r.root))
 	})
+	if !r.smoke {
+		err = errors.Join(err, printComparison(r.root))
+	}
 	return errors.Join(buildErr, err)
+}
+
+// printComparison prints which targets the stored results meet. A miss is not an error.
+func printComparison(root string) error {
+	all, err := loadResults(root)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Print(all.comparison())
+	return err
 }
 
 // each calls do for each suite until ctx ends, also after a failure. It returns the suites for which

@@ -19,9 +19,6 @@ func (all results) sections() map[string]string {
 	sections := map[string]string{
 		"build":    all.build(),
 		"settings": all.settings(),
-		"targets":  all.targets(targets),
-		"goals":    all.targets(goals),
-		"ceilings": all.ceilings(ceilings),
 		"limit":    all.limit(),
 		"headline": all.headline(),
 	}
@@ -178,6 +175,13 @@ func (all results) settings() string {
 		lines = append(lines, []string{name, settings})
 	}
 	return markdown([]string{"suite", "settings"}, lines, "---")
+}
+
+// comparison compares the results, before rounding, with all targets, ceilings and goals.
+func (all results) comparison() string {
+	return "\nRatios that releases keep:\n\n" + all.targets(targets) +
+		"\nCeilings:\n\n" + all.ceilings(ceilings) +
+		"\nGoals, which are not requirements:\n\n" + all.targets(goals)
 }
 
 // targets lists the ratios that releases keep, and marks those that the results miss.
