@@ -111,6 +111,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.list.Set(list, "")
 	n.list.SetError(lists.Fault)
 	addresses := upkeep.LoadAddressFile(n.host.FS, n.dir)
+	n.endpoint.RecallMachine(addresses.Machine)
 	n.endpoint.Recall(addresses.Own)
 
 	if err := n.assemble(lists, &self); err != nil {

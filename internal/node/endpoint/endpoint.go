@@ -73,6 +73,7 @@ type Endpoint struct {
 	records     []netip.Addr // those of the name at the start that the machine has
 	stale       netip.Addr   // of an earlier run, to which the name has resolved; see Recall
 	former      []netip.Addr // see Recall
+	late        netip.Addr   // see RecallMachine
 }
 
 // Find determines the endpoint from the list. It waits for DNS, three seconds at most.

@@ -32,6 +32,8 @@ const (
 type AddressFile struct {
 	// Own are the addresses of its machine that this node has advertised, the latest first.
 	Own []netip.Addr `json:"own,omitempty"`
+	// Machine are all addresses that the machine had together with the first of Own.
+	Machine []netip.Addr `json:"machine,omitempty"`
 	// Peers are the control addresses of other nodes, by name.
 	Peers map[string]netip.AddrPort `json:"peers,omitempty"`
 
@@ -108,6 +110,7 @@ func (n Node) save(saved *AddressFile) bool {
 
 	if own := n.Link.Addr().Addr(); (hasHostName(n.Endpoint.Self) || n.Endpoint.IsMovable()) && n.Endpoint.IsOwn(own) {
 		next.Own = withLatest(withLatest(saved.Own, n.Endpoint.WrittenIP()), own)
+		next.Machine = n.Endpoint.OwnAddresses()
 	}
 
 	text := next.encode()

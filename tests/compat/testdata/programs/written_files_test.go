@@ -110,3 +110,26 @@ func TestWrittenFilesEditedForMove(t *testing.T) {
 		}
 	})
 }
+
+// A machine is listed at the address of its VPN, and once starts with only that of its LAN.
+func TestWrittenFilesWithLateVPN(t *testing.T) {
+	runFleetWith(t, handWritten(`"ip_address": "10.0.0.%d"`), func(f *fleet) {
+		const vpn, lan = 3, 13
+		for _, address := range []int{vpn, lan, vpn} {
+			f.must(f.seeds[2].Close())
+			machine := host.Simulate(f.disks["charlie"].Mount(), fleetAddress(lan))
+			if address == vpn {
+				machine.Addresses = append(machine.Addresses, fleetAddress(vpn))
+			}
+			cfg := f.config("charlie", address)
+			cfg.Simulation = kith.NewSimulation(machine)
+
+			node, err := kith.Start(f.t.Context(), cfg)
+			f.must(err)
+			defer node.Close()
+			f.seeds[2] = node
+			time.Sleep(10 * time.Second)
+		}
+		f.checkCharlie("10.0.0.3")
+	})
+}
