@@ -156,7 +156,7 @@ func (s site) do(m system, command string) {
 		}
 	case strings.HasPrefix(command, "export "):
 		m.run("echo " + command + " >>.profile")
-	case strings.HasPrefix(command, "kith get "), command == "kith peers explain", command == "kith nodes":
+	case strings.HasPrefix(command, "kith get "), command == "kith peers explain":
 		m.await(". ./.profile; " + command)
 	default:
 		m.run(fmt.Sprintf(". ./.profile; timeout %.0f sh -e <<'END'\n%s\nEND", wait.Patience.Seconds(), command))
