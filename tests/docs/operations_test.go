@@ -136,11 +136,17 @@ func (s *site) session(t *testing.T, block string, shown *strings.Replacer) stri
 // repeatable matches commands that may run several times. They are repeated until the cluster has settled.
 var repeatable = regexp.MustCompile(`^kith (nodes|status|get|peers explain|transfer-leader)\b`)
 
+// listCopy matches a copy of the peers file to a machine. The page says to omit it for running agents.
+var listCopy = regexp.MustCompile(`^scp /etc/kith/peers\.json (\w+):`)
+
 // do runs a command and fails the test unless it prints what is wanted.
 func (m *machine) do(t *testing.T, command, want string) string {
 	t.Helper()
 	if verb, ok := strings.CutSuffix(command, " kith"); ok && strings.HasPrefix(verb, "systemctl ") {
 		m.systemctl(t, strings.TrimPrefix(verb, "systemctl "))
+		return ""
+	}
+	if to := listCopy.FindStringSubmatch(command); to != nil && m.machines[to[1]].agent != nil {
 		return ""
 	}
 	if args, ok := strings.CutSuffix(command, " &"); ok {
@@ -182,6 +188,7 @@ func (m *machine) systemctl(t *testing.T, verb string) {
 	if verb != "start" && verb != "enable --now" {
 		m.agent.Signal(os.Interrupt)
 		m.agent.Wait()
+		m.agent = nil
 	}
 	if verb != "stop" && verb != "disable --now" {
 		m.agent = start(t, filepath.Join(m.dir, "root"), m.environment(), "sh", "-c", "exec "+m.translate(unitCommand(t))+m.flags())
