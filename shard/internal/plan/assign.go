@@ -161,9 +161,11 @@ func sumOf(weights []int) (sum int) {
 // roundRobin returns a function that returns the workers with room in turn, and none when no room
 // is left. The caller reduces the room.
 func roundRobin(room []int) (next func() int) {
-	turn := make([]int, len(room))
-	for w := range turn {
-		turn[w] = w
+	var turn []int
+	for w, n := range room {
+		if n > 0 {
+			turn = append(turn, w)
+		}
 	}
 
 	return func() int {

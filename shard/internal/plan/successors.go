@@ -144,9 +144,6 @@ func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 	for w := range gains {
 		gains[w] -= s.counts[w]
 	}
-	if left == 0 {
-		return gains, nil, 0
-	}
 
 	// A share is rounded up first if that saves a move, and then by how many shards the worker is short of
 	// its part of the lost ones. Remainders do not count: they favor the same workers after every loss.
@@ -157,17 +154,18 @@ func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 			claims[n] = (lost*others[f.worker]+sum-1)/sum - gain
 		}
 	}
-	sorted := slices.Clone(claims)
-	slices.Sort(sorted)
-	threshold := sorted[len(sorted)-left]
 
-	tied = make([]int, 0, len(fractions))
-	for n, f := range fractions {
-		if claims[n] > threshold {
-			gains[f.worker]++
-			left--
-		} else if claims[n] == threshold {
-			tied = append(tied, f.worker)
+	for tied = make([]int, 0, len(fractions)); len(tied) < left; {
+		for _, w := range tied {
+			gains[w]++
+		}
+		tied, left = tied[:0], left-len(tied)
+
+		highest := slices.Max(claims)
+		for n, claim := range claims {
+			if claim == highest {
+				tied, claims[n] = append(tied, fractions[n].worker), math.MinInt
+			}
 		}
 	}
 	return gains, tied, left
