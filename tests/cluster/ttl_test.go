@@ -85,33 +85,25 @@ func TestTTLCountsDownWithoutWrites(t *testing.T) {
 	}
 }
 
-// The survivor's clock has counted an outage, and that of the restarted majority has not.
-func TestTTLIsKeptWhenSurvivorLeads(t *testing.T) {
-	const ttl = 30 * time.Second
+// A node that was cut off during an election receives the first time of the term late.
+func TestTTLIsKeptWhenReturnedNodeLeads(t *testing.T) {
+	const ttl = time.Hour
 	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
-		names := kithtest.Names(3)
-		survivor, others := names[0], names[1:]
-		for _, name := range others {
-			c.Kill(name)
-		}
-		time.Sleep(2 * ttl)
-
-		c.Partition([]string{survivor}, others)
-		for _, name := range others {
-			c.Restart(name)
-		}
-		writer := c.Node(others[0])
-		sim.MustSet(t, writer, "other", "")
-		c.Heal()
-		sim.AwaitReady(t, c)
-
+		away := sim.AwaitLeader(t, c)
+		others := sim.OtherNodes(c, away)
+		writer := others[0]
 		written := sim.NoError(writer.KV().Set(t.Context(), "code", nil, kv.TTL(ttl)))
 		expires := time.Now().Add(ttl)
-		c.Await("the survivor leads", func() bool { return writer.TransferLeader(t.Context(), survivor) == nil })
+
+		c.Partition([]string{away.Name()}, []string{writer.Name(), others[1].Name()})
 		sim.MustSet(t, writer, "other", "")
-		if _, err := writer.KV().Get(t.Context(), "code"); err != nil {
-			t.Fatalf("%v before the key expires: %v", time.Until(expires), err)
-		}
+		time.Sleep(time.Minute)
+		c.Heal()
+		sim.AwaitReady(t, c)
+		sim.NoError(away.KV().Get(t.Context(), "other"))
+
+		c.Await("the node leads again", func() bool { return writer.TransferLeader(t.Context(), away.Name()) == nil })
+		sim.MustSet(t, writer, "other", "")
 		checkShownTTL(t, c, written, expires)
 	})
 }

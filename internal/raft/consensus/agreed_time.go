@@ -12,51 +12,45 @@ type agreedClock struct {
 	base  uint64        // agreed time, in milliseconds
 	at    time.Duration // the clock at base
 	heard uint64        // the last agreed time that was applied
-	term  uint64        // in which heard was proposed, 0 if that is unknown
 }
 
 func (c *agreedClock) now(clock time.Duration) uint64 {
 	return c.base + uint64(max(0, clock-c.at)/time.Millisecond)
 }
 
-// update takes the time and the term of an applied entry or of a snapshot. own means that this node
-// leads in that term.
-func (c *agreedClock) update(agreed, term uint64, own bool, clock time.Duration) {
+// update takes the time of an applied entry or of a snapshot. It ignores an old time, which comes
+// from an entry that arrived late, unless different clock rates can be the reason (S11).
+func (c *agreedClock) update(agreed uint64, clock time.Duration) {
 	if agreed == c.heard {
 		return
 	}
-
-	var adopt bool
-	switch {
-	case own: // a leader must not fall behind by the time that its entries take
-		adopt = agreed > c.now(clock)
-	case term != c.term: // a leader that has restarted has not counted the outage, and this node may have
-		adopt = true
-	default: // an old time has arrived late, unless different clock rates can be the reason (S11)
-		drift := uint64(max(0, float64(clock-c.at)*2*session.ClockError) / float64(time.Millisecond))
-		adopt = agreed+drift >= c.now(clock)
-	}
-
-	c.heard, c.term = agreed, term
-	if adopt {
+	c.heard = agreed
+	drift := uint64(max(0, float64(clock-c.at)*2*session.ClockError) / float64(time.Millisecond))
+	if agreed+drift >= c.now(clock) {
 		c.base, c.at = agreed, clock
 	}
 }
 
-// startAgreedTime begins the estimate at the time of the first state, before that has readers.
-func (c *core) startAgreedTime() {
-	c.agreedTime = agreedClock{base: c.machine.Time(), at: c.clock(), heard: c.machine.Time()}
-	c.machine.EstimateTimeWith(c.estimatedTime)
+// readClock is the agreedClock by which reads show TTLs. It begins again with the first time of each
+// term, because a leader that has restarted has not counted the outage, and this node may have.
+type readClock struct {
+	agreedClock
+	term uint64 // 0 before the first state
 }
 
-// followAgreedTime updates the estimate after each entry or snapshot. mu and raftMu are held.
-func (c *core) followAgreedTime() {
-	term := c.machine.Term()
-	c.agreedTime.update(c.machine.Time(), term, c.lead == c.id && c.term == term, c.clock())
+// follow takes the time and the term of the state.
+func (c *readClock) follow(agreed, term uint64, clock time.Duration) {
+	if c.term == 0 || term != c.term && agreed != c.heard {
+		*c = readClock{agreedClock{base: agreed, at: clock, heard: agreed}, term}
+	}
+	c.update(agreed, clock)
 }
 
-// estimatedTime returns the present agreed time. mu or raftMu is held.
-func (c *core) estimatedTime() uint64 { return c.agreedTime.now(c.clock()) }
+// attachReadClock gives the readers of a new state the time. mu is held, unless there are none yet.
+func (c *core) attachReadClock() {
+	c.readClock.follow(c.machine.Time(), c.machine.Term(), c.clock())
+	c.machine.EstimateTimeWith(func() uint64 { return c.readClock.now(c.clock()) })
+}
 
 // minTimeInterval is the shortest interval, in milliseconds, between entries that only record
 // agreed time.

@@ -7,7 +7,7 @@ import (
 
 func TestAgreedClock(t *testing.T) {
 	const s = 1000 // agreed time is in milliseconds
-	c := agreedClock{base: 100 * s, at: time.Hour, heard: 100 * s, term: 1}
+	c := agreedClock{base: 100 * s, at: time.Hour, heard: 100 * s}
 	for _, step := range []struct {
 		what   string
 		after  time.Duration // since the start
@@ -23,29 +23,10 @@ func TestAgreedClock(t *testing.T) {
 	} {
 		now := time.Hour + step.after
 		if step.hears != 0 {
-			c.update(step.hears, 1, false, now)
+			c.update(step.hears, now)
 		}
 		if got := c.now(now); got != step.agreed {
 			t.Errorf("%s: got %d, want %d", step.what, got, step.agreed)
-		}
-	}
-}
-
-func TestAgreedClockInNewTerm(t *testing.T) {
-	for name, tc := range map[string]struct {
-		hears uint64
-		own   bool
-		want  uint64
-	}{
-		"an entry without a time":      {1000, false, 61_000},
-		"the leader is behind":         {2000, false, 2000},
-		"its own entry has taken time": {60_900, true, 61_000},
-		"its own import is ahead":      {90_000, true, 90_000},
-	} {
-		c := agreedClock{base: 1000, heard: 1000, term: 1}
-		c.update(tc.hears, 2, tc.own, time.Minute)
-		if got := c.now(time.Minute); got != tc.want {
-			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
 	}
 }

@@ -46,7 +46,6 @@ func (c *core) applyToMachine(entries []*pb.Entry) (all state.Outcome, err error
 		if err != nil {
 			return all, err
 		}
-		c.followAgreedTime()
 		c.rememberPeers()
 		c.driver.entryApplied(e, out.Answers)
 
@@ -57,6 +56,7 @@ func (c *core) applyToMachine(entries []*pb.Entry) (all state.Outcome, err error
 		all.Events = append(all.Events, out.Events...)
 		all.Imported, all.Observers = all.Imported || out.Imported, all.Observers || out.Observers
 	}
+	c.readClock.follow(c.machine.Time(), c.machine.Term(), c.clock())
 	return all, nil
 }
 
@@ -105,8 +105,7 @@ func (c *core) currentKeys() (keys state.FrozenKeys) {
 func (c *core) replaceState(machine *state.Machine) {
 	c.mu.Lock()
 	c.machine = machine
-	machine.EstimateTimeWith(c.estimatedTime)
-	c.followAgreedTime()
+	c.attachReadClock()
 	c.rememberPeers()
 	c.mu.Unlock()
 	c.conf, c.applied = confState(machine.Cluster()), machine.Index()

@@ -65,8 +65,9 @@ type core struct {
 	ran             atomic.Int64 // see noteRun; nanoseconds since created
 	advanced        atomic.Int64 // the same for noteAdvance
 
-	mu         sync.RWMutex       // guards machine, agreedTime and peersLists, which only change while raftMu is held
+	mu         sync.RWMutex       // guards machine and the next two, which only change while raftMu is held
 	peersLists []*statepb.Cluster // see PeersLists
+	readClock  readClock
 
 	// raftMu guards the fields below, and the member, leader or observer; see tryProcess.
 	raftMu sync.Mutex

@@ -45,7 +45,7 @@ type facts struct {
 	lead        uint64 // the leader's Raft ID, raft.None if there is none
 	applied     uint64
 	conf        *pb.ConfState
-	agreedTime  agreedClock // other goroutines read it under core.mu
+	agreedTime  agreedClock
 	syncs       syncs
 	shortestTTL time.Duration  // of the nodes' own sessions
 	machine     *state.Machine // other goroutines read it under core.mu

@@ -106,7 +106,8 @@ func Start(cfg Config) (*Replica, error) {
 	m.lastApplied.Store(m.applied)
 	m.links = links.NewMonitor(m.id, linkHost{m}, m.late, m.log, m.now)
 	m.rememberPeers()
-	m.startAgreedTime()
+	m.attachReadClock()
+	m.agreedTime = agreedClock{base: m.machine.Time(), at: m.clock(), heard: m.machine.Time()}
 	if err := m.startRaft(); err != nil {
 		return nil, errors.Join(err, m.store.Close())
 	}

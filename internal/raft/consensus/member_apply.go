@@ -96,6 +96,11 @@ func (m *member) stateChanged(clusterChanged bool) {
 		m.hasReplayed = true
 		close(m.replayed)
 	}
+
+	// A leader must not fall behind by the time that its own entries take.
+	if !m.isEstablishedLeader() {
+		m.agreedTime.update(m.machine.Time(), m.clock())
+	}
 }
 
 // results are the answers for this node's callers from entries up to an index.

@@ -85,7 +85,7 @@ func Observe(cfg Config, own ObserverConfig) *Replica {
 
 	o.driver = o
 	o.machine = state.New()
-	o.startAgreedTime()
+	o.agreedTime = agreedClock{at: o.clock()}
 	o.announces.Store(true)
 	o.cfg.Notifier.OnNewName(o.subscribed)
 

@@ -135,6 +135,7 @@ func (o *observer) apply(entries []*pb.Entry) error {
 	if err != nil {
 		return err
 	}
+	o.agreedTime.update(o.machine.Time(), o.clock())
 	o.recordEvents(out.Events, before, func(state.Event) string { return "" })
 
 	o.sessions.Ended(out.Ended) // before callers here learn that locks are free
@@ -175,6 +176,7 @@ func (o *observer) installSnapshot(machine *state.Machine) {
 	o.proposals.MarkSkipped()
 	o.replaceState(machine)
 	o.tail, o.live = logTail{}, true
+	o.agreedTime.update(machine.Time(), o.clock())
 	o.showState()
 	o.followRegistration(nil)
 	o.publish()

@@ -52,7 +52,7 @@ func (c *core) newStatus() *Status {
 		StateQuota:     int64(c.machine.Limits().GetStateBytes()),
 		Counts:         kithtype.Counts(c.machine.Counts()),
 		Ticked:         time.Now(),
-		AgreedTime:     c.estimatedTime(),
+		AgreedTime:     c.agreedTime.now(c.clock()),
 		FeatureLevel:   c.machine.Cluster().GetFeature(),
 		StretchedBy:    c.stretchedBy.Node,
 		StretchCause:   c.stretchedBy.Why,
