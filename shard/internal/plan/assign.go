@@ -124,7 +124,7 @@ func (c constraints) divide(total int, weights []int) (shares []int, fractions [
 		before = len(full)
 		rest, sum := total, sumOf(weights)
 		for w, limit := range c.limits {
-			if rest*weights[w] > limit*sum {
+			if int64(rest)*int64(weights[w]) > int64(limit)*int64(sum) {
 				full, total, weights[w] = append(full, w), total-limit, 0
 			}
 		}

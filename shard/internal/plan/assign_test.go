@@ -200,3 +200,16 @@ func BenchmarkAssign(b *testing.B) {
 		assign(weights, constraints{}, current)
 	}
 }
+
+// The product of a limit and all weights needs more than 32 bits.
+func TestHeavyWorkersShareEvenly(t *testing.T) {
+	const workers = 200
+	c := constraints{limits: slices.Repeat([]int{record.MaxCount}, workers)}
+	a := assign(slices.Repeat([]int{record.MaxWeight}, workers), c, assignment{
+		owners:     make([]int, workers),
+		successors: make([]int, workers),
+	})
+	if most := slices.Max(countOwned(workers, a.owners)); most != 1 {
+		t.Errorf("a worker has %d shards, want 1", most)
+	}
+}
