@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	largeValue = 500_000
+	bulkValue = 500_000
 	// largeRate is the number of large puts per second. It is fixed, so that all builds carry the same load.
 	largeRate = 40
 )
@@ -45,7 +45,7 @@ func (b *bench) sampleBesideLarge(sys *harness.System, round int) error {
 	return err
 }
 
-// largeJob is an open loop of puts of largeValue bytes, to a few keys.
+// largeJob is an open loop of puts of bulkValue bytes, to a few keys.
 type largeJob struct {
 	harness.Arrivals
 	Node int // that serves the callers
@@ -58,7 +58,7 @@ func (j *largeJob) Run(ctx context.Context, c client) (any, error) {
 		return nil, err
 	}
 
-	value := make([]byte, largeValue)
+	value := make([]byte, bulkValue)
 	rand.Read(value)
 	return j.Arrivals.Run(ctx, func(ctx context.Context, i int) error {
 		return conns[i%len(conns)].put(ctx, fmt.Sprint("large/", i%4), value)
