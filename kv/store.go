@@ -40,8 +40,9 @@ type Entry struct {
 // Store reads and writes the cluster's keys. kith's Node.KV returns one. It is safe for concurrent use.
 type Store struct {
 	replica replica.Replica
-	stale   bool   // reads do not ask the cluster
-	turns   *turns // of Update; shared with the result of Stale
+	stale   bool             // reads do not ask the cluster
+	restart *replica.CatchUp // for which stale reads wait; may be nil
+	turns   *turns           // of Update; shared with the result of Stale
 }
 
 // NewStore returns the keys of a node's replica. Only kith itself has one: applications call
@@ -56,7 +57,7 @@ func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(t
 // that begins before the log is applied waits up to 3 s for them. Neither of these two waits takes more than
 // half the time to the context's deadline. On a node that has no state, reads fail at once.
 func (s *Store) Stale() *Store {
-	return &Store{replica: s.replica, stale: true, turns: s.turns}
+	return &Store{replica: s.replica, stale: true, restart: replica.CatchUpOf(s.replica), turns: s.turns}
 }
 
 // current returns a store whose reads ask the cluster.
@@ -64,9 +65,7 @@ func (s *Store) current() *Store { return &Store{replica: s.replica, turns: s.tu
 
 // barrier waits until this node's copy is current enough for replica.Read.
 func (s *Store) barrier(ctx context.Context, op, name string) error {
-	if s.stale {
-		replica.AwaitCatchUp(ctx, s.replica)
-	}
+	s.restart.Await(ctx)
 	return s.confirm(ctx, op, name)
 }
 
@@ -115,7 +114,7 @@ const catchUpTimeout = 3 * time.Second
 // Once the log is applied, a watch waits as other reads do.
 func (s *Store) catchUp(ctx context.Context) {
 	if _, ok := errors.AsType[*replica.ReplayError](s.replica.View(func(*state.Machine) {})); !ok {
-		replica.AwaitCatchUp(ctx, s.replica)
+		s.restart.Await(ctx)
 		return
 	}
 	if _ = replica.Read(ctx, s.replica, func(*state.Machine) {}); ctx.Err() != nil {

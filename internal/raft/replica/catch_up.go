@@ -18,8 +18,7 @@ type CatchUp struct {
 
 type catchUpKey struct{}
 
-// WithCatchUp returns a context for [Replica.Context], with which [AwaitCatchUp] waits until
-// [CatchUp.Run] has returned.
+// WithCatchUp returns a context for [Replica.Context], in which [CatchUpOf] finds a new CatchUp.
 func WithCatchUp(ctx context.Context) (context.Context, *CatchUp) {
 	c := &CatchUp{done: make(chan struct{})}
 	return context.WithValue(ctx, catchUpKey{}, c), c
@@ -33,11 +32,16 @@ func (c *CatchUp) Run(ctx context.Context, barrier func(context.Context)) {
 	barrier(ctx)
 }
 
-// AwaitCatchUp blocks while r's node catches up after a restart, or until ctx ends. It leaves the
-// caller half of its time, also if several calls share one deadline.
-func AwaitCatchUp(ctx context.Context, r Replica) {
-	c, restarted := r.Context().Value(catchUpKey{}).(*CatchUp)
-	if !restarted {
+// CatchUpOf returns the CatchUp of r's node, nil if that has not restarted.
+func CatchUpOf(r Replica) *CatchUp {
+	c, _ := r.Context().Value(catchUpKey{}).(*CatchUp)
+	return c
+}
+
+// Await blocks until [CatchUp.Run] has returned, or ctx ends. It leaves the caller half of its time,
+// also if several calls share one deadline. It returns at once if c is nil.
+func (c *CatchUp) Await(ctx context.Context) {
+	if c == nil {
 		return
 	}
 	select {

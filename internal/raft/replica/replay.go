@@ -35,14 +35,14 @@ func Read(ctx context.Context, r Replica, fn func(*state.Machine)) error {
 	}
 }
 
-// Await prepares a View. It is r.Barrier or, for a stale read, blocks as [AwaitCatchUp] and [Read] do.
+// Await prepares a View. It is r.Barrier or, for a stale read, blocks as [CatchUp.Await] and [Read] do.
 // A node without state is then no error: View reports that, and [Follow] waits.
 func Await(ctx context.Context, r Replica, stale bool) error {
 	if !stale {
 		return r.Barrier(ctx)
 	}
 
-	AwaitCatchUp(ctx, r)
+	CatchUpOf(r).Await(ctx)
 	_ = Read(ctx, r, func(*state.Machine) {})
 	return context.Cause(ctx)
 }
