@@ -152,7 +152,9 @@ type countingClient struct {
 func (c countingClient) Do(ctx context.Context, op check.Op) (result check.Result) {
 	if node := sim.RunningNode(c.c, c.name); node != nil {
 		result = check.Do(ctx, node.KV(), op)
-		c.reads.Note(node, op, result)
+		if result.Err == nil && (op.Kind == check.Get || op.Kind == check.List) {
+			c.reads.Note(node)
+		}
 	}
 	return result
 }

@@ -65,10 +65,12 @@ func (p *program) useKeys(ctx context.Context, d dice) {
 		result := check.Do(call, p.node.KV(), op)
 		recorded.Return(result)
 		cancel()
-		p.reads.Note(p.node, op, result)
 
 		if result.Err == nil {
 			p.served(p.node)
+			if op.Kind == check.Get {
+				p.reads.Note(p.node)
+			}
 			if isReceipt {
 				p.acknowledged(op.Key, result.Revision)
 			}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/tests/check"
 )
 
 // FollowerReads counts the reads of a history that have succeeded at a follower among two or three
@@ -13,12 +12,8 @@ import (
 // The zero value is ready, and safe for concurrent use.
 type FollowerReads struct{ count atomic.Int64 }
 
-// Note takes an operation that has just ended at a node.
-func (f *FollowerReads) Note(node *kith.Node, op check.Op, result check.Result) {
-	if result.Err != nil || op.Kind != check.Get && op.Kind != check.List {
-		return
-	}
-
+// Note takes a read that has just succeeded at a node.
+func (f *FollowerReads) Note(node *kith.Node) {
 	status, voters, votes := node.Status().Consensus, 0, false
 	for _, m := range status.Members {
 		if m.Voter {
