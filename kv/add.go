@@ -32,7 +32,7 @@ func AtLeast(sum int64) Bound { return Bound{lower: true, sum: sum} }
 type AddResult struct {
 	// Sum is the key's new value.
 	Sum int64
-	// Revision is that of the change.
+	// Revision is the revision at which the sum was written.
 	Revision Revision
 	// TTL is the time from the change until the key expires; 0: it does not expire.
 	TTL time.Duration

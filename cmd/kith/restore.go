@@ -233,8 +233,8 @@ func (n *newCluster) start(d *recovery.Directory) error {
 	})
 }
 
-// belowOtherUser returns dir, or the nearest directory above, if that is directly in a directory of
-// a user who is neither root nor this process's. top is "" if there is none. systemd corrects the
+// belowOtherUser searches from dir upwards for a directory whose parent belongs to another user,
+// not counting root. It returns that directory and the user, or "" if there is none. systemd corrects the
 // owners in a state directory only if the directory itself has the wrong one.
 func belowOtherUser(dir string) (top string, uid int) {
 	top, _ = filepath.Abs(dir) // the command has just used that path

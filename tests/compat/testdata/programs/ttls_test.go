@@ -58,7 +58,7 @@ func TestKeyKeepsTTLAfterOutage(t *testing.T) {
 	})
 }
 
-// A cache keeps an entry for ever if its TTL is 0. Its node is cut off when the key expires.
+// A cache takes a TTL of 0 for "never expires", so a node that is cut off must not report 0 for an expired key.
 func TestCacheOfExpiringKey(t *testing.T) {
 	run(t, func(p *program) {
 		keys := p.setCart("charlie", time.Second).Stale()
