@@ -7,7 +7,7 @@ require github.com/gophercloud/gophercloud/v2 v2.16.0
 require github.com/spf13/cobra v1.8.1
 
 require (
-	github.com/kith-go/kith v0.0.0-20270102154044-5c6164af687d
+	github.com/kith-go/kith v0.0.0-20270103033759-1ec84fe4d9e2
 	github.com/spf13/pflag v1.0.7
 	go.yaml.in/yaml/v3 v3.0.4
 )
@@ -41,8 +41,8 @@ require (
 	go.etcd.io/raft/v3 v3.7.0 // indirect
 	go.uber.org/goleak v1.3.0 // indirect
 	go.yaml.in/yaml/v2 v2.4.2 // indirect
-	golang.org/x/crypto v0.56.0 // indirect
-	golang.org/x/net v0.57.0 // indirect
-	golang.org/x/sys v0.47.0 // indirect
-	google.golang.org/protobuf v1.36.11 // indirect
+	golang.org/x/crypto v0.62.0 // indirect
+	golang.org/x/net v0.65.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
 )
