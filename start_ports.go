@@ -59,6 +59,7 @@ func (n *Node) listenForControl(ctx context.Context) error {
 		Incarnation: uint64(e.ID),
 		Feature:     state.Feature,
 		Key:         e.Key,
+		Attach:      n.raft.Attach,
 		Heard:       n.raft.Heard,
 		Admit:       n.admit,
 		OnPacket:    n.fence.HandlePacket,
@@ -72,8 +73,6 @@ func (n *Node) listenForControl(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("kith: %s cannot listen: %w", e.Self.Name, err)
 	}
-
-	n.raft.Attach(n.link)
 	return nil
 }
 

@@ -62,6 +62,8 @@ type Config struct {
 	Feature     uint64         // see Identity
 	Key         clusterkey.Key // zero: no TLS
 
+	// Attach, if set, gets the link before it serves any caller. Listen waits for it.
+	Attach func(l *Link)
 	// Heard sees each valid hello that is meant for this node, whichever cluster ID it has. It must not block.
 	Heard func(h Hello)
 	// Admit may refuse a hello that is otherwise acceptable. It may block for as long
@@ -157,6 +159,10 @@ func Listen(ctx context.Context, cfg Config) (*Link, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+
+	if cfg.Attach != nil {
+		cfg.Attach(l)
 	}
 	l.wg.Go(l.accept)
 	l.wg.Go(l.receive)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +31,45 @@ func listen(t *testing.T, n *memnet.Network, addr netip.Addr, name string, key c
 		t.Fatal(err)
 	}
 	return l
+}
+
+// TestEarlyCallersWaitForAttach: a busy program can be slow between opening its port and using it.
+func TestEarlyCallersWaitForAttach(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := memnet.New(1)
+		defer n.Close()
+		alpha := listen(t, n, alphaAddr, "alpha", clusterkey.Key{})
+		defer alpha.Close()
+
+		var attached atomic.Bool
+		var callers sync.WaitGroup
+		served := make(chan bool, 2)
+		bravo, err := link.Listen(t.Context(), link.Config{
+			Network: n.Host(bravoAddr), Bind: ":8000", Advertise: bravoAddr, Cluster: "test", Name: "bravo",
+			OnStream: func(net.Conn, link.Hello) { served <- attached.Load() },
+			OnPacket: func([]byte, netip.AddrPort, time.Time) { served <- attached.Load() },
+			Attach: func(l *link.Link) {
+				callers.Go(func() {
+					sent := alpha.WritePacket([]byte("ping"), l.Addr())
+					_, _, err := alpha.Dial(t.Context(), link.Call{Name: "bravo", Addr: l.Addr().String(), Purpose: link.Join})
+					if err := errors.Join(sent, err); err != nil {
+						t.Error(err)
+					}
+				})
+				time.Sleep(100 * time.Millisecond)
+				attached.Store(true)
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer bravo.Close()
+
+		callers.Wait()
+		if !<-served || !<-served {
+			t.Error("a caller was served before Attach had returned")
+		}
+	})
 }
 
 // TestSilentConnections: many connections that send nothing do not keep a node out, and are closed.

@@ -219,7 +219,8 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// Attach sets the link that n uses. A node that is a member already then names its member in handshakes.
+// Attach sets the link that n uses, before that serves callers; see [link.Config.Attach]. A node that
+// is a member already then names its member in handshakes.
 func (n *Node) Attach(l *link.Link) {
 	n.link = l
 	n.registrar = listing.NewRegistrar(n.running, listing.Node{

@@ -95,6 +95,7 @@ func start(t *testing.T, network *memnet.Network, list *peers.Peers, name string
 		Name:        name,
 		Incarnation: cfg.Incarnation,
 		Feature:     state.Feature,
+		Attach:      n.Attach,
 		Heard:       n.Heard,
 		Admit:       func(_ context.Context, h link.Hello) *link.Refusal { return n.Refuse(h) },
 		OnPacket:    func([]byte, netip.AddrPort, time.Time) {},
@@ -104,7 +105,6 @@ func start(t *testing.T, network *memnet.Network, list *peers.Peers, name string
 		},
 	})
 	must(t, err)
-	n.Attach(l)
 	n.Start()
 
 	stop := sync.OnceFunc(func() {
