@@ -60,7 +60,6 @@ func (n *Node) checkJoinAddrs(ctx context.Context, skip []string) {
 	}
 
 	found := n.probe(ctx, n.cfg.JoinAddrs, skip...)
-	n.checkRemoval(ctx, found)
 
 	var warnings []string
 	for _, id := range found {
@@ -79,6 +78,8 @@ func (n *Node) checkJoinAddrs(ctx context.Context, skip []string) {
 			n.log.Warn("an address to join leads to another cluster", "reason", w)
 		}
 	}
+
+	n.checkRemoval(ctx, found) // last, since it may use up the time
 }
 
 // JoinWarnings returns a sentence for each member of another cluster that the last check has found at
