@@ -18,7 +18,7 @@ func oldAgentHint(message string) string {
 	case lacks(`unknown field "prefix"`):
 		return "conditions on prefixes need an agent of kith 0.5.0 or later, and feature level 3"
 	case lacks(`no parameter "add"`), lacks(`no parameter "at-most"`), lacks(`no parameter "at-least"`), lacks(`unknown field "add"`):
-		return "counters need a release after kith 0.9.0 on the agent and all other nodes"
+		return "counters need kith 0.10.0 or later on the agent and all other nodes"
 	}
 	return ""
 }

@@ -35,7 +35,7 @@ exist counts as 0. A negative DELTA follows "--".
 After code 7 a bound or a condition has refused the change. After code 9 it is unknown
 whether DELTA was added, so a second attempt may count twice.
 
-All nodes must run a release after 0.9.0, and cannot return to that one afterwards.
+All nodes must run 0.10.0 or later, and cannot return to 0.9.0 afterwards.
 
 ` + fenceHelp,
 		Example: `  kith add builds

@@ -33,7 +33,7 @@ func testMixedCounters(t *testing.T) {
 	}
 
 	replace(previousProgram, "charlie", "40")
-	f.checkAddFails("charlie", "counters need a release after kith 0.9.0")
+	f.checkAddFails("charlie", "counters need kith 0.10.0 or later")
 	for _, leader := range []string{"charlie", "alpha"} {
 		f.await("transfer-leader", leader)
 		for _, via := range []string{"alpha", "bravo", "web"} {
