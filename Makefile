@@ -173,7 +173,7 @@ test-httpstack: build-staticcheck ## test forwarding with gin, echo, gorilla, gR
 
 # The tests of the benchmarks, which run each of them briefly.
 .PHONY: test-bench
-test-bench: tools ## run each benchmark briefly
+test-bench: tools bench-redis ## run each benchmark briefly
 	$(RUN) in bench ./... -p 1 -timeout 60m
 
 # Checks that the benchmarks compile, and the modules for other systems.

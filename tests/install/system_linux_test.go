@@ -24,10 +24,10 @@ type system struct {
 	pid string // of its systemd, as the test sees it
 }
 
-// bootSystem skips the test unless it runs as root on a machine that allows namespaces and cgroups.
+// bootSystem ends the test unless it runs as root on a machine that allows namespaces and cgroups.
 func bootSystem(t *testing.T) system {
 	if out, err := exec.Command("unshare", "--mount", "--net", "--cgroup", "true").CombinedOutput(); err != nil {
-		t.Skipf("a system for the package needs root and namespaces: %v: %s", err, out)
+		need.Unmet(t, "a system for the package needs root and namespaces: %v: %s", err, out)
 	}
 	cgroup := newCgroup(t)
 	need.Program(t, "systemctl", "systemd")
@@ -71,11 +71,11 @@ func newCgroup(t *testing.T) *os.File {
 	mount := regexp.MustCompile(`(?m)^\S+ (\S+) cgroup2 `).FindStringSubmatch(readFile(t, "/proc/self/mounts"))
 	own := regexp.MustCompile(`(?m)^0::(.*)$`).FindStringSubmatch(readFile(t, "/proc/self/cgroup"))
 	if mount == nil || own == nil {
-		t.Skip("a system for the package needs cgroups of version 2")
+		need.Unmet(t, "a system for the package needs cgroups of version 2")
 	}
 	dir, err := os.MkdirTemp(filepath.Join(mount[1], own[1]), "kith-test-")
 	if err != nil {
-		t.Skipf("a system for the package needs a cgroup: %v", err)
+		need.Unmet(t, "a system for the package needs a cgroup: %v", err)
 	}
 
 	t.Cleanup(func() {

@@ -48,11 +48,8 @@ func needDisks(t *testing.T) {
 	if err == nil {
 		err = inNamespaces(exec.Command("true")).Run()
 	}
-	const reason = "power cuts need root, with loop devices and namespaces"
-	if err != nil && os.Getenv("CI") == "true" {
-		t.Fatalf("%s, and CI=true forbids skipping: %v", reason, err)
-	} else if err != nil {
-		t.Skipf("%s: %v", reason, err)
+	if err != nil {
+		need.Unmet(t, "power cuts need root, with loop devices and namespaces: %v", err)
 	}
 
 	need.Program(t, "ip", "iproute2")

@@ -122,3 +122,16 @@ func TestCheckWithoutNetwork(t *testing.T) {
 	r.write("bin/on-vulncheck", ".ci/vulncheck .")
 	r.run(0, check, "vulncheck not run: it needs Go's online database "+passed)
 }
+
+func TestVariablesDoNotWeakenSteps(t *testing.T) {
+	r := withFakeMake(t)
+	r.write("bin/on-compat", `[ -z "$BRIEF$ARGS$MAKEFLAGS" ]`)
+	r.run(0, "BRIEF=1 ARGS=-short MAKEFLAGS='-- MINUTES=1' .ci/release", passed)
+}
+
+func TestMissingRedisFailsCheck(t *testing.T) {
+	r := newRepository(t)
+	r.fake("micromamba", "false")
+	r.run(0, ".ci/redis false", "Redis 8 could not be installed")
+	r.run(1, "CI=true .ci/redis true", "could not be installed")
+}

@@ -26,8 +26,15 @@ func Program(t testing.TB, name, debianPackage string) string {
 func Missing(t testing.TB, what, debianPackage string) {
 	t.Helper()
 	long.Test(t)
+	Unmet(t, "%s is missing: apt-get install %s", what, debianPackage)
+}
+
+// Unmet ends the test because the machine lacks something, such as a privilege. Call it from the
+// test's goroutine.
+func Unmet(t testing.TB, format string, args ...any) {
+	t.Helper()
 	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s is missing, and CI=true forbids skipping: apt-get install %s", what, debianPackage)
+		t.Fatalf(format+"; CI=true forbids skipping", args...)
 	}
-	t.Skipf("%s is missing: apt-get install %s", what, debianPackage)
+	t.Skipf(format, args...)
 }
