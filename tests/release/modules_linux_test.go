@@ -2,12 +2,17 @@ package release
 
 import "testing"
 
+const (
+	feature = "internal/raft/state/feature.go"
+	require = "require github.com/kith-go/kith v0.0.0-20270102154044-"
+)
+
 func TestPinIsMinimum(t *testing.T) {
-	const feature, checkPins = "internal/raft/state/feature.go", ".ci/check-pins main side"
+	const checkPins = ".ci/check-pins main side"
 	r := newRepository(t)
 	r.write(feature, "const Feature = 5")
 	pin := r.commit("node.go", `const Version = "0.10.0-dev"`)
-	r.commit("side/go.mod", "require github.com/kith-go/kith v0.0.0-20270102154044-"+pin)
+	r.commit("side/go.mod", require+pin)
 
 	r.commit("start.go", "a later fix")
 	r.run(0, checkPins)
@@ -27,14 +32,18 @@ func TestTags(t *testing.T) {
 	old := r.commit("go.mod", "root")
 	earlier := "\n\n## 0.9.0\n\nThis release is commit " + old + ".\n\n## 0.1.0"
 
-	r.write("contrib/side/go.mod", "side")
+	r.write(feature, "const Feature = 6")
 	r.write("node.go", `const Version = "0.10.0-dev"`)
-	r.commit("CHANGELOG.md", "## 0.10.0-dev"+earlier)
+	r.commit("contrib/side/go.mod", require+r.commit("CHANGELOG.md", "## 0.10.0-dev"+earlier))
 	r.run(0, tags, "skipping 0.1.0")
 	r.prints(list, "v0.9.0="+old)
 
 	r.commit("node.go", `const Version = "0.10.0"`)
 	r.run(1, tags, "no section for 0.10.0")
+	pin := r.commit("CHANGELOG.md", "## 0.10.0"+earlier)
+	r.run(1, tags, "run make pin", "no tag was created")
+
+	r.write("contrib/side/go.mod", require+pin)
 	r.commit("CHANGELOG.md", "## 0.10.0"+earlier+"\n\nThis release is commit 0123456789ab.")
 	r.run(1, tags, "the history lacks 0123456789ab")
 	r.prints(list, "v0.9.0="+old)
