@@ -114,8 +114,8 @@ type Config struct {
 	// as configuration management: that would undo every change.
 	//
 	// With Expect, the file only records addresses: a node that starts at another IP address changes
-	// its entry, as it does without a file. An address that you have edited stays, until the machine
-	// has had it and moves again.
+	// its entry, as it does without a file. Unless Advertise is set, an address that you have edited
+	// stays, until the machine has had it and moves again.
 	WritePeers bool
 	// ForgetAfter is how long a peer may be gone before the leader removes it from the list of the
 	// whole cluster, for clusters whose machines come and go. Voters are never removed. 0 means
