@@ -59,23 +59,3 @@ func (o *operator) exportState(m *machine) string {
 	}
 	return dir
 }
-
-// importState copies a real directory to the empty disk of m.
-func (o *operator) importState(m *machine, dir string) {
-	fs := m.disk.Mount()
-	o.must(filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		to := filepath.Join(m.dir, strings.TrimPrefix(path, dir))
-		if e.IsDir() {
-			return fs.MkdirAll(to)
-		}
-
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		return disk.WriteFile(fs, to, data)
-	}))
-}

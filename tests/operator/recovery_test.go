@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/testutil/disktest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -141,7 +142,7 @@ func (o *operator) startCluster(first *machine, dir *recovery.Directory, receipt
 	_, err := dir.StartCluster(time.Now())
 	o.must(errors.Join(err, dir.Close()))
 	first.disk = memdisk.New()
-	o.importState(first, dir.Path)
+	o.must(disktest.Import(first.disk.Mount(), first.dir, dir.Path))
 	o.beginCluster(receipts)
 
 	others := without(o.machines, first)

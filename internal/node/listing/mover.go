@@ -156,7 +156,7 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 
 	call, err := m.node.anyMember(ctx)
 	if err != nil {
-		if m.registrar.isInTheWay() { // the node that could dial back cannot start before this one has moved
+		if m.mustMoveFirst() {
 			return m.findAddressAlone(ctx, listed, own)
 		}
 		return netip.Addr{}, err
@@ -181,6 +181,13 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 		})
 	}
 	return netip.Addr{}, fmt.Errorf("%s reaches this node at none of %v: set Config.Advertise (kith agent --advertise)", call.Name, tried)
+}
+
+// mustMoveFirst reports whether the nodes that could dial back wait for this one to move. They need its
+// address, or cannot become members without reaching it, as after a restore.
+func (m *Mover) mustMoveFirst() bool {
+	members := m.node.Cluster.Status().Members
+	return m.registrar.isInTheWay() || len(members) == 1 && members[0].Name == m.node.Name
 }
 
 // findAddressAlone is findAddress without another member. The node moves to an address of its machine to

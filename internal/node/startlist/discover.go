@@ -50,6 +50,10 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 		self.KeepPort = self.IsControlPortFree(ctx, port)
 	}
 
+	if err := checkRestoredName(self.Host.FS, d.Former.Dir, cmp.Or(self.Name, d.Former.Name, self.Host.Name)); err != nil {
+		self.Log.Warn("cannot start the restored cluster", "error", err)
+	}
+
 	list, err := self.Join(ctx, cfg.Contacts, cfg.JoinPort, d.Former)
 	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, false, err
 }
@@ -79,19 +83,19 @@ func (cfg Config) discover(ctx context.Context, facts locate.Facts, former locat
 	})
 }
 
-// checkRestoredName refuses a discovered list for a restore whose own list lacks the node. The
+// checkRestoredName returns an error if dir has a restore whose own list lacks the node. The
 // restored cluster would keep that list, and admit none of the discovered nodes.
-func checkRestoredName(files disk.FS, d locate.Decision) error {
-	if len(d.List.Peers) < 2 || recovery.Inspect(files, d.Dir.Path).Kind != recovery.Restored {
+func checkRestoredName(files disk.FS, dir, name string) error {
+	if dir == "" || recovery.Inspect(files, dir).Kind != recovery.Restored {
 		return nil
 	}
 
-	base, _ := peerlist.LoadBase(files, d.Dir.Path) // the node can do without a damaged one
-	if _, err := base.Read.Get(d.Owner.Name); base.Read == nil || err == nil {
+	base, _ := peerlist.LoadBase(files, dir) // the node can do without a damaged one
+	if _, err := base.Read.Get(name); base.Read == nil || err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s has a restore, and the backup's peers list does not have %s: "+
-		"list the new nodes in a peers file, and start them with that file in $PEERS_PATH", d.Dir.Path, d.Owner.Name)
+		"list the new nodes in a peers file, and start them with that file in $PEERS_PATH", dir, name)
 }
 
 // record saves facts.Joined in the state directory that the node has with that list.
@@ -106,7 +110,7 @@ func record(facts locate.Facts, self *endpoint.Config) error {
 		}
 	}
 
-	if err := checkRestoredName(self.Host.FS, d); err != nil {
+	if err := checkRestoredName(self.Host.FS, d.Dir.Path, d.Owner.Name); err != nil && len(d.List.Peers) > 1 {
 		return err
 	}
 
