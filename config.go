@@ -63,15 +63,15 @@ type Config struct {
 	// If enough new nodes find only each other, they form a second cluster. To prevent that, set
 	// NoBootstrap once the cluster exists, and avoid a DNS name whose records omit stopped nodes.
 	//
-	// The node uses the control port in Join, unless JoinPort is set. If Join has a host name that
-	// matches the node, such as alpha.example.org for alpha, that is the default of Advertise. An
+	// The node listens on the control port in Join, unless JoinPort is set. If Join has a host name
+	// that matches the node, such as alpha.example.org for alpha, that is the default of Advertise. An
 	// observer whose address is in Join needs Expect and JoinPort to answer there.
 	//
 	// Remove a stopped member by its name before a new node gets its address. Otherwise the new
 	// node takes the address over or waits; see "A reused address" in docs/reference/nodes.md.
 	//
 	// A node ignores Expect if it is a member already, or has a peers file or a list server.
-	// WritePeers describes the one exception.
+	// Its address in a file of WritePeers still follows the machine.
 	Expect int
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
 	// the ports of the member that it asks or, on the same machine, the next free ones of the list.

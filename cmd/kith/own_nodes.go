@@ -218,7 +218,7 @@ func (a *app) withoutAPI(name string) string {
 
 	slices.Sort(found)
 	found = slices.Compact(found)
-	return fmt.Sprintf("%s %s on this machine without an API: add this to the program, after kith.Start: %s",
+	return fmt.Sprintf("%s %s on this machine without an API: unless it is still starting, add this to the program, after kith.Start: %s",
 		phrase.List(found), either(len(found) == 1, "runs", "run"), startCall)
 }
 
