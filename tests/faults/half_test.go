@@ -190,11 +190,15 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster, b *budget) {
 	harm := watchHarm(t, c)
 
 	setPathsOf(c, lossy, memnet.Conditions{Delay: 50 * time.Millisecond, Loss: 0.4})
-	defer setPathsOf(c, lossy, sim.LAN)
-	defer writeInTurns(t, c, nil)()
+	load := startLoad(t, c, nil)
+	defer load.stop()
 
 	time.Sleep(2 * time.Minute)
 	harm.check(t, may)
+
+	// A stream stays blocked until its next retransmission, which can be long after the last loss.
+	setPathsOf(c, lossy, sim.LAN)
+	load.checkRecovery(t, lossy, readyTime)
 }
 
 func checkRandomHalfFailure(t *testing.T, c *kithtest.Cluster, b *budget, chance *rand.Rand) {
