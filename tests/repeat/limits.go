@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"math"
 	"sort"
 )
@@ -11,17 +12,23 @@ const recordedSeeds = 200
 // falseAlarm is how often an unchanged product may exceed one limit.
 const falseAlarm = 0.001
 
-// limits says how many of recordedSeeds may have each miss of tests/faults, by suite. Limits may fall,
-// and never rise. Each follows from the count in docs/design/performance.md, "Counted harm": another batch
-// exceeds it with the probability falseAlarm (beta-binomial distribution with Jeffreys' prior).
+// unseen stands for the misses that no measured seed of a suite has had.
+const unseen = ""
+
+// limits says how many of recordedSeeds may have each miss of tests/faults, by suite. A limit is set from
+// a count, so that another batch exceeds it with the probability falseAlarm (beta-binomial distribution with
+// Jeffreys' prior). A later count may lower it, and never raises it. docs/design/performance.md, "Counted
+// harm", has the latest counts.
 var limits = map[string]map[string]int{
 	"faults": {
-		"extra election, ordinary":             23,
+		"extra election, ordinary":             15,
 		"extra election, slow or tuned":        19,
-		"three extra elections, ordinary":      11,
-		"three extra elections, slow or tuned": 11,
-		"late takeover, slow or tuned":         21,
-		"lost session, slow or tuned":          18,
+		"three extra elections, ordinary":      8,
+		"three extra elections, slow or tuned": 9,
+		"late takeover, ordinary":              5,
+		"late takeover, slow or tuned":         10,
+		"lost session, slow or tuned":          10,
+		unseen:                                 3,
 	},
 	"shards": {
 		"extra election, ordinary":                23,
@@ -37,15 +44,12 @@ var limits = map[string]map[string]int{
 	},
 }
 
-// unseenLimit is the limit of a miss that no measured seed has had.
+// unseenLimit is the limit of unseen in the other suites. It follows from 200 seeds.
 const unseenLimit = 7
 
 // limitOf returns how many seeds of a batch may have a miss.
 func limitOf(suite, miss string, seeds int) int {
-	limit, ok := limits[suite][miss]
-	if !ok {
-		limit = unseenLimit
-	}
+	limit := cmp.Or(limits[suite][miss], limits[suite][unseen], unseenLimit)
 	if seeds >= recordedSeeds {
 		return (limit*seeds + recordedSeeds - 1) / recordedSeeds
 	}

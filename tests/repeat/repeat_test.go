@@ -87,7 +87,8 @@ func TestReport(t *testing.T) {
 }
 
 func TestCountAboveLimitFails(t *testing.T) {
-	for _, hits := range []int{unseenLimit, unseenLimit + 1} {
+	limit := limitOf(suites[0].name, "new", recordedSeeds)
+	for _, hits := range []int{limit, limit + 1} {
 		results := make(chan result, recordedSeeds)
 		for range hits {
 			results <- result{output: `a_test.go:1: counted "new": late`}
@@ -98,9 +99,17 @@ func TestCountAboveLimitFails(t *testing.T) {
 		close(results)
 
 		err := (&runner{out: new(strings.Builder)}).report(batch{suite: suites[0]}, results)
-		if (err != nil) != (hits > unseenLimit) {
+		if (err != nil) != (hits > limit) {
 			t.Errorf("%d seeds: error %v", hits, err)
 		}
+	}
+}
+
+// Half of the seeds have ordinary clusters.
+func TestRareLossOfSessionsUsuallyFails(t *testing.T) {
+	limit := limitOf("faults", "lost session, ordinary", recordedSeeds)
+	if p := exceeds(limit, recordedSeeds/2, 0.05); p <= 0.5 {
+		t.Errorf("a loss in 5 %% of ordinary clusters exceeds the limit %d with the probability %.2f", limit, p)
 	}
 }
 
@@ -108,8 +117,8 @@ func TestLimitsFollowSizeOfBatch(t *testing.T) {
 	for suite, misses := range limits {
 		for miss, recorded := range misses {
 			of := func(seeds int) int { return limitOf(suite, miss, seeds) }
-			if of(1) != 1 || 2*of(100) <= recorded || of(100) >= recorded || of(200) != recorded || of(1000) != 5*recorded {
-				t.Errorf("%s, %s: the limits for 1, 100, 200 and 1000 seeds are %d, %d, %d and %d", suite, miss, of(1), of(100), of(200), of(1000))
+			if of(1) != 1 || 2*of(100) <= recorded || of(100) > recorded || of(20) >= recorded || of(200) != recorded || of(1000) != 5*recorded {
+				t.Errorf("%s, %s: the limits for 1, 20, 100, 200 and 1000 seeds are %v", suite, miss, []int{of(1), of(20), of(100), of(200), of(1000)})
 			}
 		}
 	}
