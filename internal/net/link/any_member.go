@@ -17,6 +17,11 @@ const probeSpread = 250 * time.Millisecond
 // at one of the addresses, or empty strings. Other nodes learn nothing about this one. It blocks
 // until a member has answered, all addresses have failed, or ctx ends.
 func (l *Link) AnyMember(ctx context.Context, addresses []string) (name, addr string) {
+	return l.AnyNode(ctx, addresses, l.isMember)
+}
+
+// AnyNode is AnyMember for the nodes that accept approves of. accept is called concurrently.
+func (l *Link) AnyNode(ctx context.Context, addresses []string, accept func(Identity) bool) (name, addr string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -25,7 +30,7 @@ func (l *Link) AnyMember(ctx context.Context, addresses []string) (name, addr st
 		if !wakeup.Sleep(ctx, rand.N(probeSpread)) {
 			return
 		}
-		if other, err := l.Identify(ctx, record); err == nil && l.isMember(other) && other.Name != l.self.Name {
+		if other, err := l.Identify(ctx, record); err == nil && accept(other) && other.Name != l.self.Name {
 			first.Do(func() { name, addr = other.Name, record })
 			cancel()
 		}

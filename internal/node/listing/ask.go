@@ -16,6 +16,19 @@ import (
 
 // anyMember returns a call to another member that answers now.
 func (n Node) anyMember(ctx context.Context) (link.Call, error) {
+	return callOf(n.Link.AnyMember(ctx, n.contacts()))
+}
+
+// anyNewcomer is anyMember for the listed nodes that belong to no cluster yet.
+func (n Node) anyNewcomer(ctx context.Context) (link.Call, error) {
+	return callOf(n.Link.AnyNode(ctx, n.contacts(), func(id link.Identity) bool {
+		_, err := n.Peers().Get(id.Name)
+		return err == nil && id.ClusterID == ""
+	}))
+}
+
+// contacts returns the addresses to join, and those of some peers.
+func (n Node) contacts() []string {
 	addrs, others := slices.Clone(n.JoinAddrs), n.others()
 	for _, i := range rand.Perm(len(others))[:min(len(others), maxAddresses)] {
 		p := others[i]
@@ -24,8 +37,10 @@ func (n Node) anyMember(ctx context.Context) (link.Call, error) {
 			addrs = append(addrs, seen.String())
 		}
 	}
+	return addrs
+}
 
-	name, addr := n.Link.AnyMember(ctx, addrs)
+func callOf(name, addr string) (link.Call, error) {
 	if name == "" {
 		return link.Call{}, errNoMember
 	}

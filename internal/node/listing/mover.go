@@ -155,10 +155,13 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 	}
 
 	call, err := m.node.anyMember(ctx)
+	if err != nil && m.registrar.isInTheWay() { // the node that could dial back cannot start before this one has moved
+		return m.findAddressAlone(ctx, listed, own)
+	}
+	if err != nil && m.isOnlyMember() {
+		call, err = m.node.anyNewcomer(ctx)
+	}
 	if err != nil {
-		if m.mustMoveFirst() {
-			return m.findAddressAlone(ctx, listed, own)
-		}
 		return netip.Addr{}, err
 	}
 
@@ -183,11 +186,10 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 	return netip.Addr{}, fmt.Errorf("%s reaches this node at none of %v: set Config.Advertise (kith agent --advertise)", call.Name, tried)
 }
 
-// mustMoveFirst reports whether the nodes that could dial back wait for this one to move. They need its
-// address, or cannot become members without reaching it, as after a restore.
-func (m *Mover) mustMoveFirst() bool {
+// isOnlyMember reports whether no node can become a member without reaching this one, as after a restore.
+func (m *Mover) isOnlyMember() bool {
 	members := m.node.Cluster.Status().Members
-	return m.registrar.isInTheWay() || len(members) == 1 && members[0].Name == m.node.Name
+	return len(members) == 1 && members[0].Name == m.node.Name
 }
 
 // findAddressAlone is findAddress without another member. The node moves to an address of its machine to
