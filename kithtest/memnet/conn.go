@@ -182,7 +182,7 @@ func (c *conn) abort() {
 	c.detach()
 	c.gone = true
 	switch {
-	case !c.peer.established:
+	case !c.established && !c.peer.established:
 		c.out.drop() // the other end does not know of it
 	case !c.reset:
 		c.out.reset()

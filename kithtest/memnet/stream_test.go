@@ -334,6 +334,30 @@ func TestListenerClose(t *testing.T) {
 	})
 }
 
+// The request has arrived, and the answer is on its way.
+func TestListenerEndsDuringDial(t *testing.T) {
+	for name, end := range map[string]func(*rig, net.Listener){
+		"closed": func(_ *rig, l net.Listener) { l.Close() },
+		"killed": func(r *rig, _ net.Listener) { r.bravo.Kill() },
+	} {
+		virtually(t, func(r *rig) {
+			r.SetDefault(Conditions{Delay: 10 * time.Millisecond})
+			l := r.listen(r.bravo, ":7000")
+			time.AfterFunc(15*time.Millisecond, func() { end(r, l) })
+
+			ctx, cancel := context.WithTimeout(r.Context(), time.Second)
+			defer cancel()
+			c, err := r.alpha.Dial(ctx, "10.0.0.2:7000")
+			if err == nil {
+				_, err = c.Read(make([]byte, 1))
+			}
+			if !errors.Is(err, syscall.ECONNRESET) {
+				r.Errorf("%s: got %v, want a reset", name, err)
+			}
+		})
+	}
+}
+
 func TestListenerDeadline(t *testing.T) {
 	virtually(t, func(r *rig) {
 		l, ok := r.listen(r.bravo, ":7000").(interface {
