@@ -127,6 +127,12 @@ func TestVariablesDoNotWeakenSteps(t *testing.T) {
 	r := withFakeMake(t)
 	r.write("bin/on-compat", `[ -z "$BRIEF$ARGS$MAKEFLAGS" ]`)
 	r.run(0, "BRIEF=1 ARGS=-short MAKEFLAGS='-- MINUTES=1' .ci/release", passed)
+
+	r.fake("go", `echo "$GOFLAGS"`)
+	r.run(0, "GOFLAGS='-mod=mod -tags=short' .ci/release", passed)
+	for _, flag := range []string{"-short", "-run", "-skip"} {
+		r.run(2, "GOFLAGS='-mod=mod "+flag+"=1' .ci/release", "GOFLAGS has "+flag)
+	}
 }
 
 func TestMissingRedisFailsCheck(t *testing.T) {
