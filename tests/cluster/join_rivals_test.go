@@ -139,3 +139,24 @@ func TestJoinLeadsToAnotherCluster(t *testing.T) {
 		}
 	})
 }
+
+// A node without a leader also checks whether it was removed. A silent peer makes that check
+// outlast a short checkup, which still has the warning.
+func TestShortCheckupNamesAnotherCluster(t *testing.T) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+		machines := newRivals(t, c, "123/4", "123/", "123/", "4/")
+		node := startTogether(t, machines[:3])[0]
+		sim.MustSet(t, node, "k", "v")
+		time.Sleep(65 * time.Second) // the node's own checks are now a minute apart
+		machines[3].start(t)
+
+		c.Network().Isolate(machines[1].addr)
+		c.Network().Isolate(machines[2].addr)
+		c.Await("no leader", func() bool { return node.Status().Consensus.Leader == "" })
+
+		warnings := node.Checkup(sim.WithTimeout(t, 500*time.Millisecond)).Warnings
+		if !strings.Contains(strings.Join(warnings, "\n"), "names host4") {
+			t.Errorf("the checkup has the warnings %q", warnings)
+		}
+	})
+}
