@@ -145,8 +145,10 @@ mutations: ## check that each deliberate bug is caught
 test-demo: ## test the demo
 	$(RUN) -race all ./examples/demo
 
-# Installs kith with the go command, from the archives and as a Debian package.
+# Installs kith with the go command, from the archives and as a Debian package. One test compiles it
+# for each platform.
 .PHONY: test-install
+test-install: HANG = 40m
 test-install: tools ## test go install, the archives and the Debian package
 	$(RUN) in . ./tests/install -timeout 60m
 
