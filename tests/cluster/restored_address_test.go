@@ -43,7 +43,13 @@ func withRestore(t *testing.T, name, first string, fn func(*statefulSet)) {
 // The restored node is the only member, and the others become members only once they reach it.
 func TestRestoreAtNewAddresses(t *testing.T) {
 	long.Test(t)
-	for name, hosts := range map[string][]int{"all": {10, 11, 12}, "the restored node": {10, 1, 2}, "the others": {0, 11, 12}} {
+	for name, hosts := range map[string][]int{
+		"all":               {10, 11, 12},
+		"the restored node": {10, 1, 2},
+		"the others":        {0, 11, 12},
+		"shuffled":          {1, 2, 0},
+		"shifted":           {10, 0, 1},
+	} {
 		withRestore(t, name, "app-0", func(s *statefulSet) {
 			s.awaitHosts(s.startOn(hosts...), hosts...)
 		})

@@ -159,7 +159,7 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 		return m.findAddressAlone(ctx, listed, own)
 	}
 	if err != nil && m.isOnlyMember() {
-		call, err = m.node.anyNewcomer(ctx)
+		call, err = m.newcomerToAsk(ctx, listed)
 	}
 	if err != nil {
 		return netip.Addr{}, err
@@ -192,6 +192,16 @@ func (m *Mover) isOnlyMember() bool {
 	return len(members) == 1 && members[0].Name == m.node.Name
 }
 
+// newcomerToAsk returns a call to a node that can dial the only member back. While the addresses to join
+// lead to the listed address, that one stays: it may be a floating address that works only later.
+func (m *Mover) newcomerToAsk(ctx context.Context, listed netip.Addr) (link.Call, error) {
+	if m.firstToJoin(ctx, []netip.Addr{listed}).IsValid() {
+		return link.Call{}, fmt.Errorf("no other member can confirm %s, to which Config.Join (--join) leads: "+
+			"if this node has left that address, correct Join or set Config.Advertise (--advertise)", listed)
+	}
+	return m.node.anyNewcomer(ctx)
+}
+
 // findAddressAlone is findAddress without another member. The node moves to an address of its machine to
 // which the addresses to join lead, unless it reaches itself at the listed one.
 func (m *Mover) findAddressAlone(ctx context.Context, listed netip.Addr, own []netip.Addr) (netip.Addr, error) {
@@ -200,15 +210,24 @@ func (m *Mover) findAddressAlone(ctx context.Context, listed netip.Addr, own []n
 		return listed, nil
 	}
 
+	if ip := m.firstToJoin(ctx, own); ip.IsValid() {
+		return ip, nil
+	}
+	return netip.Addr{}, errUnconfirmed // the next node that joins can be asked
+}
+
+// firstToJoin returns the first of ips to which an address to join leads, with this node's control port.
+// It returns zero if there is none.
+func (m *Mover) firstToJoin(ctx context.Context, ips []netip.Addr) netip.Addr {
 	for _, addr := range m.node.JoinAddrs {
 		records, _ := link.Records(ctx, m.node.Link.Network(), addr)
-		for _, ip := range own {
+		for _, ip := range ips {
 			if ip.IsGlobalUnicast() && slices.Contains(records, netip.AddrPortFrom(ip, m.node.Link.Addr().Port()).String()) {
-				return ip, nil
+				return ip
 			}
 		}
 	}
-	return netip.Addr{}, errUnconfirmed // the next node that joins can be asked
+	return netip.Addr{}
 }
 
 // publish asks once for host in this node's entry. The requests of a swap must meet at one member.

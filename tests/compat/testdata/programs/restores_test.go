@@ -2,6 +2,7 @@ package programs
 
 import (
 	"bytes"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,19 +21,28 @@ func (m *machine) backUpAndLose() []byte {
 	return backup
 }
 
-// restore does what kith restore does for alpha, in a directory of the machine.
-func (m *machine) restore(backup []byte, dir string) {
+// restoreAlpha does what kith restore does for alpha, in a new directory.
+func restoreAlpha(backup []byte, dir string) error {
 	b, err := recovery.Open(bytes.NewReader(backup), int64(len(backup)))
-	m.must(err)
-	d, err := b.CreateDirectory(filepath.Join(m.t.TempDir(), "alpha"), "alpha")
-	m.must(err)
+	if err != nil {
+		return err
+	}
+	d, err := b.CreateDirectory(dir, "alpha")
+	if err != nil {
+		return err
+	}
 	_, err = d.StartCluster(time.Now())
-	m.must(err)
-	m.must(d.Close())
+	return errors.Join(err, d.Close())
+}
+
+// restore restores alpha in a directory of the machine.
+func (m *machine) restore(backup []byte, dir string) {
+	restored := filepath.Join(m.t.TempDir(), "alpha")
+	m.must(restoreAlpha(backup, restored))
 
 	m.mkdir(filepath.Dir(dir))
 	dir = filepath.Join(m.dir, dir)
-	m.must(os.Rename(d.Path, dir))
+	m.must(os.Rename(restored, dir))
 	m.must(filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		m.own(path)
 		return err
