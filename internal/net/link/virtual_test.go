@@ -66,8 +66,10 @@ func TestEarlyCallersWaitForAttach(t *testing.T) {
 		defer bravo.Close()
 
 		callers.Wait()
-		if !<-served || !<-served {
-			t.Error("a caller was served before Attach had returned")
+		for range 2 { // the packet and the stream
+			if !<-served {
+				t.Error("a caller was served before Attach had returned")
+			}
 		}
 	})
 }
