@@ -11,7 +11,9 @@ import (
 	"github.com/kith-go/kith/internal/storage/recovery"
 	"github.com/kith-go/kith/internal/testutil/disktest"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest/memdisk"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/tests/sim"
 )
 
@@ -59,6 +61,38 @@ func TestRestoreAtNewAddresses(t *testing.T) {
 		nodes := s.oneCluster(s.start(0, s.behindNAT(0)))
 		time.Sleep(10 * time.Second)
 		s.awaitHosts(append(nodes, s.oneCluster(s.start(1), s.start(2))...), 0, 1, 2)
+	})
+}
+
+// A failed lookup does not show that Join has left the listed address. An unknown name does.
+func TestRestoreWhileDNSFails(t *testing.T) {
+	long.Test(t)
+	for name, dns := range map[string]memnet.DNS{"error": {Failing: true}, "silence": {Silent: true}} {
+		withRestore(t, name, "app-0", func(s *statefulSet) {
+			s.publishHosts(0, 10, 1, 2)
+			machine := s.network.Host(s.addr(10))
+			restored := s.oneCluster(s.start(0, s.at(0, 10)))[0]
+			machine.SetDNS(dns)
+			s.start(1)
+
+			time.Sleep(2 * time.Minute)
+			if got, want := restored.Self().Host(), s.addr(0).String(); got != want {
+				s.t.Fatalf("the node has moved from %s to %s", want, got)
+			}
+			if want := "cannot tell whether Config.Join"; !strings.Contains(s.logged(), want) {
+				s.t.Errorf("no warning says %q", want)
+			}
+
+			s.publishHosts(10, 1, 2)
+			machine.SetDNS(memnet.DNS{})
+			s.start(2)
+			wait.Until(s.t, "the node has moved", func() bool { return restored.Self().Host() == s.addr(10).String() })
+		})
+	}
+
+	withRestore(t, "unknown name", "app-0", func(s *statefulSet) {
+		s.config.Join += ",gone:7000"
+		s.awaitHosts(s.startOn(10, 11, 12), 10, 11, 12)
 	})
 }
 

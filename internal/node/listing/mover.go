@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -195,9 +196,14 @@ func (m *Mover) isOnlyMember() bool {
 // newcomerToAsk returns a call to a node that can dial the only member back. While the addresses to join
 // lead to the listed address, that one stays: it may be a floating address that works only later.
 func (m *Mover) newcomerToAsk(ctx context.Context, listed netip.Addr) (link.Call, error) {
-	if m.firstToJoin(ctx, []netip.Addr{listed}).IsValid() {
-		return link.Call{}, fmt.Errorf("no other member can confirm %s, to which Config.Join (--join) leads: "+
-			"if this node has left that address, correct Join or set Config.Advertise (--advertise)", listed)
+	const advice = "if this node has left that address, correct Join or set Config.Advertise (--advertise)"
+
+	ip, err := m.firstToJoin(ctx, []netip.Addr{listed})
+	if err != nil {
+		return link.Call{}, fmt.Errorf("cannot tell whether Config.Join (--join) leads to %s: %w; %s", listed, err, advice)
+	}
+	if ip.IsValid() {
+		return link.Call{}, fmt.Errorf("no other member can confirm %s, to which Config.Join (--join) leads: %s", listed, advice)
 	}
 	return m.node.anyNewcomer(ctx)
 }
@@ -210,24 +216,29 @@ func (m *Mover) findAddressAlone(ctx context.Context, listed netip.Addr, own []n
 		return listed, nil
 	}
 
-	if ip := m.firstToJoin(ctx, own); ip.IsValid() {
+	if ip, _ := m.firstToJoin(ctx, own); ip.IsValid() {
 		return ip, nil
 	}
 	return netip.Addr{}, errUnconfirmed // the next node that joins can be asked
 }
 
 // firstToJoin returns the first of ips to which an address to join leads, with this node's control port.
-// It returns zero if there is none.
-func (m *Mover) firstToJoin(ctx context.Context, ips []netip.Addr) netip.Addr {
+// If it finds none, it returns zero, and the error of a lookup that has failed. An unknown name is no failure.
+func (m *Mover) firstToJoin(ctx context.Context, ips []netip.Addr) (netip.Addr, error) {
+	var failure error
 	for _, addr := range m.node.JoinAddrs {
-		records, _ := link.Records(ctx, m.node.Link.Network(), addr)
+		records, err := link.Records(ctx, m.node.Link.Network(), addr)
+		if dns, ok := errors.AsType[*net.DNSError](err); err != nil && !(ok && dns.IsNotFound) {
+			failure = err
+		}
+
 		for _, ip := range ips {
 			if ip.IsGlobalUnicast() && slices.Contains(records, netip.AddrPortFrom(ip, m.node.Link.Addr().Port()).String()) {
-				return ip
+				return ip, nil
 			}
 		}
 	}
-	return netip.Addr{}
+	return netip.Addr{}, failure
 }
 
 // publish asks once for host in this node's entry. The requests of a swap must meet at one member.
