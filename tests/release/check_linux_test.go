@@ -130,7 +130,7 @@ func TestVariablesDoNotWeakenSteps(t *testing.T) {
 
 	r.fake("go", `echo "$GOFLAGS"`)
 	r.run(0, "GOFLAGS='-mod=mod -tags=short' .ci/release", passed)
-	for _, flag := range []string{"-short", "-run", "-skip"} {
+	for _, flag := range []string{"-short", "-run", "-skip", "-test.run"} {
 		r.run(2, "GOFLAGS='-mod=mod "+flag+"=1' .ci/release", "GOFLAGS has "+flag)
 	}
 }
