@@ -39,7 +39,13 @@ func TestRemovedNodeKnowsNoMember(t *testing.T) {
 		s.awaitHosts(append(nodes, s.oneCluster(s.start(0))...), 3, 4, 5, 0)
 	}
 
-	withStatefulSet(t, func(_ *testing.T, s *statefulSet) { check(s, s.startOn(0, 1, 2)) })
+	withStatefulSet(t, func(_ *testing.T, s *statefulSet) {
+		nodes := s.startOn(0, 1, 2)
+		// The nodes save the agreed list. Without it, app-0 would have no addresses for its members,
+		// and might dial a present one, learn of its removal, and return by itself (S18).
+		time.Sleep(5 * time.Second)
+		check(s, nodes)
+	})
 	withWrittenFiles(t, "with a file", check)
 }
 
