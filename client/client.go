@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/net/httpreuse"
 )
 
 // DefaultAddr is where an agent serves the API by default.
@@ -143,6 +144,9 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 		if c.shared, err = c.newSharedClient(); err != nil {
 			return nil, err
 		}
+	}
+	if t, ok := c.http.Transport.(*http.Transport); ok {
+		c.http.Transport = httpreuse.Guard(t)
 	}
 	return c, nil
 }

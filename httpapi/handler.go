@@ -22,6 +22,7 @@ import (
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/httpreuse"
 	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/kv"
@@ -125,7 +126,7 @@ type Handler struct {
 	proxies    map[string]*proxyRoute // by the first segment of the path
 	proxyToken bool
 	proxied    *places // requests in progress
-	backends   *http.Transport
+	backends   *httpreuse.Transport
 
 	heartbeat    time.Duration // interval between comments on a stream
 	late         *late.Meter   // extends time-outs; nil for a stand-in

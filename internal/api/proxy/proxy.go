@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/net/httpreuse"
 	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/redact"
 )
@@ -53,8 +54,8 @@ func Escapes(path string) bool {
 }
 
 // NewTransport returns a transport for the connections to targets.
-func NewTransport() *http.Transport {
-	return &http.Transport{
+func NewTransport() *httpreuse.Transport {
+	return httpreuse.Guard(&http.Transport{
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return lookup.Dial(ctx, &net.Dialer{Timeout: 5 * time.Second}, network, addr)
 		},
@@ -62,7 +63,7 @@ func NewTransport() *http.Transport {
 		IdleConnTimeout:     90 * time.Second,
 		MaxIdleConnsPerHost: 64,
 		DisableCompression:  true,
-	}
+	})
 }
 
 // Forwarder forwards the requests below one path. It is safe for concurrent use.

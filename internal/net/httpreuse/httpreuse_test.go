@@ -1,0 +1,242 @@
+package httpreuse_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
+	"net/netip"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/api/proxy"
+	"github.com/kith-go/kith/internal/net/httpreuse"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memnet"
+)
+
+const address = "10.0.0.1:80"
+
+// server replies after a second, without a body. It aborts requests named "abort", and takes an
+// hour for those named "slow".
+type server struct {
+	host *memnet.Host
+	got  chan string // the name and the body of each request
+}
+
+func startServer(t *testing.T) *server {
+	network := memnet.New(1)
+	s := &server{network.Host(netip.MustParseAddr("10.0.0.1")), make(chan string, 10)}
+	listener, err := s.host.Listen(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	h := &http.Server{Handler: s, Protocols: new(http.Protocols)}
+	h.Protocols.SetHTTP1(true)
+	h.Protocols.SetUnencryptedHTTP2(true)
+	go h.Serve(listener)
+	t.Cleanup(func() {
+		h.Close()
+		network.Close()
+	})
+	return s
+}
+
+func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, delay := path.Base(r.URL.Path), time.Second
+	body, _ := io.ReadAll(r.Body)
+	s.got <- name + string(body)
+
+	switch name {
+	case "abort":
+		panic(http.ErrAbortHandler)
+	case "slow":
+		delay = time.Hour
+	}
+
+	select {
+	case <-time.After(delay):
+		w.Header().Set(httpwire.RevisionHeader, "1")
+	case <-r.Context().Done():
+	}
+}
+
+func (s *server) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	return s.host.Dial(ctx, addr)
+}
+
+// requests returns those that have arrived since the last call.
+func (s *server) requests() (all []string) {
+	for len(s.got) > 0 {
+		all = append(all, <-s.got)
+	}
+	return all
+}
+
+// sender sends a request that package http would not repeat.
+type sender func(ctx context.Context, name string) error
+
+func viaClient(t *testing.T, transport *http.Transport) sender {
+	c, err := client.New(address, "", client.WithTransport(transport))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(ctx context.Context, name string) error {
+		_, err := c.Set(ctx, name, []byte("=1"), client.WriteOptions{})
+		return err
+	}
+}
+
+func viaProxy(s *server) sender {
+	transport := proxy.NewTransport()
+	transport.DialContext = s.dial
+	f := proxy.Forwarder{Transport: transport, HasClusterToken: func(*http.Request) bool { return false }}
+
+	return func(ctx context.Context, name string) error {
+		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/"+name+"=1", nil)
+		_, err := f.Forward(httptest.NewRecorder(), r, &url.URL{Scheme: "http", Host: address})
+		return err
+	}
+}
+
+func viaGuard(transport *http.Transport) sender {
+	guarded := httpreuse.Guard(transport)
+	return func(ctx context.Context, name string) error {
+		r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/"+name, strings.NewReader("=1"))
+		resp, err := guarded.RoundTrip(r)
+		if err != nil {
+			return err
+		}
+		return resp.Body.Close()
+	}
+}
+
+// start sends a request in the background, and returns when nothing more happens at this time.
+func (send sender) start(ctx context.Context, name string) (cancel func(), result <-chan error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	done := make(chan error, 1)
+	go func() {
+		defer stop(nil)
+		done <- send(ctx, name)
+	}()
+
+	synctest.Wait()
+	return func() { stop(errors.New(name + " has given up")) }, done
+}
+
+// TestCancellationSparesTheOtherRequest stops package http after it has offered the connection of
+// the first request for reuse. The second request takes it, and one of the two is canceled.
+func TestCancellationSparesTheOtherRequest(t *testing.T) {
+	senders := map[string]func(*testing.T, *server) sender{
+		"client": func(t *testing.T, s *server) sender { return viaClient(t, &http.Transport{DialContext: s.dial}) },
+		"proxy":  func(_ *testing.T, s *server) sender { return viaProxy(s) },
+	}
+
+	for name, newSender := range senders {
+		for _, spared := range []string{"first", "second"} {
+			t.Run(name+"/"+spared, func(t *testing.T) {
+				bubble.Test(t, func(t *testing.T) {
+					s := startServer(t)
+					send := newSender(t, s)
+
+					offered, resume := make(chan struct{}), make(chan struct{})
+					trace := &httptrace.ClientTrace{PutIdleConn: func(error) {
+						close(offered)
+						<-resume
+					}}
+					cancelFirst, first := send.start(httptrace.WithClientTrace(t.Context(), trace), "first")
+					<-offered
+					cancelSecond, second := send.start(t.Context(), "second")
+
+					cancel, canceled, result := cancelFirst, first, second
+					if spared == "first" {
+						cancel, canceled, result = cancelSecond, second, first
+					}
+					cancel()
+					synctest.Wait()
+					close(resume)
+
+					if err := <-result; err != nil {
+						t.Errorf("the %s request has failed: %v", spared, err)
+					}
+					if err := <-canceled; err == nil {
+						t.Error("the canceled request has succeeded")
+					}
+					if got := s.requests(); strings.Count(strings.Join(got, " "), spared+"=1") != 1 {
+						t.Errorf("the server got %q", got)
+					}
+				})
+			})
+		}
+	}
+}
+
+// wrappedConn cannot be the key of a map.
+type wrappedConn struct {
+	net.Conn
+	_ func()
+}
+
+func TestSentRequestIsNotRepeated(t *testing.T) {
+	for name, configure := range map[string]func(*http.Transport, *server){
+		"HTTP/1": func(*http.Transport, *server) {},
+		"HTTP/2": func(transport *http.Transport, _ *server) { useHTTP2(transport) },
+		"wrapped connection": func(transport *http.Transport, s *server) {
+			transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := s.dial(ctx, network, addr)
+				return wrappedConn{Conn: conn}, err
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := startServer(t)
+				transport := &http.Transport{DialContext: s.dial}
+				configure(transport, s)
+				send := viaGuard(transport)
+
+				if err := send(t.Context(), "first"); err != nil {
+					t.Fatal(err)
+				}
+				if err := send(t.Context(), "abort"); err == nil {
+					t.Error("an aborted request has succeeded")
+				}
+				if got := s.requests(); !slices.Equal(got, []string{"first=1", "abort=1"}) {
+					t.Errorf("the server got %q", got)
+				}
+			})
+		})
+	}
+}
+
+func useHTTP2(transport *http.Transport) {
+	transport.Protocols = new(http.Protocols)
+	transport.Protocols.SetUnencryptedHTTP2(true)
+}
+
+func TestHTTP2RequestsShareAConnection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		transport := &http.Transport{DialContext: startServer(t).dial, MaxConnsPerHost: 1}
+		useHTTP2(transport)
+		send := viaGuard(transport)
+
+		cancel, slow := send.start(t.Context(), "slow")
+		began := time.Now()
+		if err := send(t.Context(), "quick"); err != nil || time.Since(began) > time.Minute {
+			t.Errorf("beside a slow request, another took %v: %v", time.Since(began), err)
+		}
+		cancel()
+		<-slow
+	})
+}
