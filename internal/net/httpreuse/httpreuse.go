@@ -12,6 +12,15 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
+	"time"
+)
+
+const (
+	// maxWait bounds the wait for the previous request, which normally needs only a processor. The
+	// trace of a request can mislead: it also reports a 1xx reply on HTTP/2, and the requests of a dialer.
+	maxWait = 100 * time.Millisecond
+	// maxAttempts ends the attempts if the request itself cannot be written.
+	maxAttempts = 4
 )
 
 // Transport is an [http.Transport] whose requests use a connection only when the previous request
@@ -19,73 +28,101 @@ import (
 type Transport struct {
 	*http.Transport
 
-	latest sync.Map // of *attempt, by net.Conn; only those in progress
+	mu     sync.Mutex
+	latest map[net.Conn]*attempt // only those in progress
 }
 
 // Guard returns a Transport that sends its requests with t. It does not guard requests that reach t
 // in another way, nor connections of a type that is not comparable.
-func Guard(t *http.Transport) *Transport { return &Transport{Transport: t} }
+func Guard(t *http.Transport) *Transport {
+	return &Transport{Transport: t, latest: make(map[net.Conn]*attempt)}
+}
 
 // RoundTrip implements [http.RoundTripper]. If the previous request has closed the connection,
-// nothing was sent, so it tries once more. That needs GetBody if the request has a body.
+// nothing was sent, so it tries again. That needs GetBody if the request has a body.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	first := &attempt{t: t}
-	resp, err := first.run(req)
-	if err == nil || !first.reused || first.wrote.Load() || req.Context().Err() != nil {
-		return resp, err
-	}
+	for n := 1; ; n++ {
+		a := &attempt{returned: make(chan struct{})}
+		resp, err := t.send(a, req)
+		if err == nil || !a.reused.Load() || a.wrote.Load() || req.Context().Err() != nil || n == maxAttempts {
+			return resp, err
+		}
 
-	again, ok := rewind(req)
-	if !ok {
-		return nil, err
+		var ok bool
+		if req, ok = rewind(req); !ok {
+			return nil, err
+		}
 	}
-	return (&attempt{t: t}).run(again)
 }
 
 // attempt is one call of [http.Transport.RoundTrip].
 type attempt struct {
-	t      *Transport
-	conn   net.Conn // its key in t.latest, nil until it has one
-	reused bool     // its connection has served another request
-
+	reused   atomic.Bool   // its connection has served another request
 	wrote    atomic.Bool   // the server may have the request
 	replying atomic.Bool   // the reply has begun to arrive
 	returned chan struct{} // closed when the call has returned
+
+	// Transport.mu guards these.
+	conns []net.Conn // package http may try several
+	ended bool
 }
 
-func (a *attempt) run(req *http.Request) (*http.Response, error) {
-	a.returned = make(chan struct{})
+func (t *Transport) send(a *attempt, req *http.Request) (*http.Response, error) {
 	defer close(a.returned)
-	defer a.leave()
+	defer t.end(a)
 
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
-		GotConn:              a.take,
+		GotConn: func(got httptrace.GotConnInfo) {
+			a.reused.Store(got.Reused)
+			if previous := t.take(a, got.Conn); previous != nil {
+				previous.await()
+			}
+		},
 		WroteHeaders:         func() { a.wrote.Store(true) },
 		GotFirstResponseByte: func() { a.replying.Store(true) },
 	})
-	return a.t.Transport.RoundTrip(req.WithContext(ctx))
+	return t.Transport.RoundTrip(req.WithContext(ctx))
 }
 
-// take is called before the request is written to a connection. It ignores the context: the
-// previous request has its reply and is about to return, and a cancellation must not disturb that.
-func (a *attempt) take(got httptrace.GotConnInfo) {
-	a.leave() // package http may try several connections
-	a.reused = got.Reused
-	if !reflect.ValueOf(got.Conn).Comparable() {
-		return
+// take makes a the latest attempt on conn. It returns the previous one, nil if that has ended.
+func (t *Transport) take(a *attempt, conn net.Conn) *attempt {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if a.ended || !reflect.ValueOf(conn).Comparable() || t.latest[conn] == a {
+		return nil
 	}
+	previous := t.latest[conn]
+	t.latest[conn] = a
+	a.conns = append(a.conns, conn)
+	return previous
+}
 
-	a.conn = got.Conn
-	value, _ := a.t.latest.Swap(a.conn, a)
+// end forgets a.
+func (t *Transport) end(a *attempt) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 
-	// With HTTP/2, the previous request may still be waiting for its reply.
-	if previous, ok := value.(*attempt); ok && previous.replying.Load() {
-		<-previous.returned
+	a.ended = true
+	for _, conn := range a.conns {
+		if t.latest[conn] == a {
+			delete(t.latest, conn)
+		}
 	}
 }
 
-// leave gives up the connection, unless another attempt has taken it.
-func (a *attempt) leave() { a.t.latest.CompareAndDelete(a.conn, a) }
+// await waits until a has returned its reply. It takes no context, because the cancellation of the
+// next request must not close the connection before that.
+func (a *attempt) await() {
+	if !a.replying.Load() {
+		return // the connection is shared, as with HTTP/2
+	}
+
+	select {
+	case <-a.returned:
+	case <-time.After(maxWait):
+	}
+}
 
 // rewind returns req with an unread body, and false if that is not possible.
 func rewind(req *http.Request) (*http.Request, bool) {

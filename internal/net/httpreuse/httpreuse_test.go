@@ -27,8 +27,8 @@ import (
 
 const address = "10.0.0.1:80"
 
-// server replies after a second, without a body. It aborts requests named "abort", and takes an
-// hour for those named "slow".
+// server replies after a second, without a body. It aborts requests named "abort". It takes an
+// hour for "slow", and for "hinted", which first gets the status 103.
 type server struct {
 	host *memnet.Host
 	got  chan string // the name and the body of each request
@@ -61,6 +61,9 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch name {
 	case "abort":
 		panic(http.ErrAbortHandler)
+	case "hinted":
+		w.WriteHeader(http.StatusEarlyHints)
+		delay = time.Hour
 	case "slow":
 		delay = time.Hour
 	}
@@ -110,11 +113,10 @@ func viaProxy(s *server) sender {
 	}
 }
 
-func viaGuard(transport *http.Transport) sender {
-	guarded := httpreuse.Guard(transport)
+func via(transport http.RoundTripper) sender {
 	return func(ctx context.Context, name string) error {
 		r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/"+name, strings.NewReader("=1"))
-		resp, err := guarded.RoundTrip(r)
+		resp, err := transport.RoundTrip(r)
 		if err != nil {
 			return err
 		}
@@ -135,8 +137,19 @@ func (send sender) start(ctx context.Context, name string) (cancel func(), resul
 	return func() { stop(errors.New(name + " has given up")) }, done
 }
 
-// TestCancellationSparesTheOtherRequest stops package http after it has offered the connection of
-// the first request for reuse. The second request takes it, and one of the two is canceled.
+// pauseAtReuse returns a context that stops package http after it has offered the connection of the
+// request for reuse.
+func pauseAtReuse(t *testing.T) (ctx context.Context, offered <-chan struct{}, resume func()) {
+	paused, resumed := make(chan struct{}), make(chan struct{})
+	trace := &httptrace.ClientTrace{PutIdleConn: func(error) {
+		close(paused)
+		<-resumed
+	}}
+	return httptrace.WithClientTrace(t.Context(), trace), paused, func() { close(resumed) }
+}
+
+// TestCancellationSparesTheOtherRequest: the second request takes the connection before the first
+// has returned, and one of the two is canceled.
 func TestCancellationSparesTheOtherRequest(t *testing.T) {
 	senders := map[string]func(*testing.T, *server) sender{
 		"client": func(t *testing.T, s *server) sender { return viaClient(t, &http.Transport{DialContext: s.dial}) },
@@ -150,12 +163,8 @@ func TestCancellationSparesTheOtherRequest(t *testing.T) {
 					s := startServer(t)
 					send := newSender(t, s)
 
-					offered, resume := make(chan struct{}), make(chan struct{})
-					trace := &httptrace.ClientTrace{PutIdleConn: func(error) {
-						close(offered)
-						<-resume
-					}}
-					cancelFirst, first := send.start(httptrace.WithClientTrace(t.Context(), trace), "first")
+					ctx, offered, resume := pauseAtReuse(t)
+					cancelFirst, first := send.start(ctx, "first")
 					<-offered
 					cancelSecond, second := send.start(t.Context(), "second")
 
@@ -165,7 +174,7 @@ func TestCancellationSparesTheOtherRequest(t *testing.T) {
 					}
 					cancel()
 					synctest.Wait()
-					close(resume)
+					resume()
 
 					if err := <-result; err != nil {
 						t.Errorf("the %s request has failed: %v", spared, err)
@@ -181,6 +190,54 @@ func TestCancellationSparesTheOtherRequest(t *testing.T) {
 		}
 	}
 }
+
+// TestSeveralConnectionsAreClosed: a request loses two connections in turn. It goes on to a third if
+// its body can be read again.
+func TestSeveralConnectionsAreClosed(t *testing.T) {
+	for _, stream := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			s := startServer(t)
+			guarded := httpreuse.Guard(&http.Transport{DialContext: s.dial})
+
+			var cancels []func()
+			for _, name := range []string{"first", "second"} {
+				ctx, _, resume := pauseAtReuse(t)
+				defer resume()
+				cancel, _ := via(guarded).start(ctx, name)
+				cancels = append(cancels, cancel)
+				time.Sleep(time.Second / 4)
+			}
+			time.Sleep(time.Second) // until both have their replies
+			s.requests()
+
+			_, result := via(roundTripper(func(r *http.Request) (*http.Response, error) {
+				if stream {
+					r.GetBody = nil
+				}
+				return guarded.RoundTrip(r)
+			})).start(t.Context(), "third")
+			for _, cancel := range slices.Backward(cancels) { // package http prefers the latest connection
+				cancel()
+				synctest.Wait()
+			}
+
+			err, want := <-result, []string{"third=1"}
+			if stream {
+				want = nil
+			}
+			if got := s.requests(); (err != nil) != stream || !slices.Equal(got, want) {
+				t.Errorf("stream %v: the server got %q, and the error is %v", stream, got, err)
+			}
+			if n := guarded.Tracked(); n != 0 {
+				t.Errorf("stream %v: %d connections are still tracked", stream, n)
+			}
+		})
+	}
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // wrappedConn cannot be the key of a map.
 type wrappedConn struct {
@@ -204,7 +261,7 @@ func TestSentRequestIsNotRepeated(t *testing.T) {
 				s := startServer(t)
 				transport := &http.Transport{DialContext: s.dial}
 				configure(transport, s)
-				send := viaGuard(transport)
+				send := via(httpreuse.Guard(transport))
 
 				if err := send(t.Context(), "first"); err != nil {
 					t.Fatal(err)
@@ -226,17 +283,21 @@ func useHTTP2(transport *http.Transport) {
 }
 
 func TestHTTP2RequestsShareAConnection(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		transport := &http.Transport{DialContext: startServer(t).dial, MaxConnsPerHost: 1}
-		useHTTP2(transport)
-		send := viaGuard(transport)
+	for name, delay := range map[string]time.Duration{"slow": 0, "hinted": httpreuse.MaxWait} {
+		bubble.Test(t, func(t *testing.T) {
+			transport := &http.Transport{DialContext: startServer(t).dial, MaxConnsPerHost: 1}
+			useHTTP2(transport)
+			send := via(httpreuse.Guard(transport))
 
-		cancel, slow := send.start(t.Context(), "slow")
-		began := time.Now()
-		if err := send(t.Context(), "quick"); err != nil || time.Since(began) > time.Minute {
-			t.Errorf("beside a slow request, another took %v: %v", time.Since(began), err)
-		}
-		cancel()
-		<-slow
-	})
+			cancel, slow := send.start(t.Context(), name)
+			time.Sleep(time.Second)
+
+			began := time.Now()
+			if err := send(t.Context(), "quick"); err != nil || time.Since(began) > time.Second+delay {
+				t.Errorf("beside the request %q, another took %v: %v", name, time.Since(began), err)
+			}
+			cancel()
+			<-slow
+		})
+	}
 }
