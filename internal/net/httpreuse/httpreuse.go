@@ -29,20 +29,20 @@ type Transport struct {
 	*http.Transport
 
 	mu     sync.Mutex
-	latest map[net.Conn]*attempt // only those in progress
+	latest map[net.Conn]*turn // only those in progress
 }
 
 // Guard returns a Transport that sends its requests with t. It does not guard requests that reach t
 // in another way, nor connections of a type that is not comparable.
 func Guard(t *http.Transport) *Transport {
-	return &Transport{Transport: t, latest: make(map[net.Conn]*attempt)}
+	return &Transport{Transport: t, latest: make(map[net.Conn]*turn)}
 }
 
 // RoundTrip implements [http.RoundTripper]. If the previous request has closed the connection,
 // nothing was sent, so it tries again. That needs GetBody if the request has a body.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	for n := 1; ; n++ {
-		a := &attempt{returned: make(chan struct{})}
+		a := new(attempt)
 		resp, err := t.send(a, req)
 		if err == nil || !a.reused.Load() || a.wrote.Load() || req.Context().Err() != nil || n == maxAttempts {
 			return resp, err
@@ -57,19 +57,23 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // attempt is one call of [http.Transport.RoundTrip].
 type attempt struct {
-	reused   atomic.Bool   // its connection has served another request
-	wrote    atomic.Bool   // the server may have the request
-	replying atomic.Bool   // the reply has begun to arrive
-	returned chan struct{} // closed when the call has returned
+	reused atomic.Bool // its connection has served another request
+	wrote  atomic.Bool // the server may have the request
 
 	// Transport.mu guards these.
-	conns []net.Conn // package http may try several
-	ended bool
+	turn     *turn // nil without a connection
+	returned bool
+}
+
+// turn is an attempt's use of a connection. It ends when the attempt returns or gets another one.
+type turn struct {
+	conn     net.Conn
+	replying bool // the reply has begun to arrive; Transport.mu guards it
+	ended    chan struct{}
 }
 
 func (t *Transport) send(a *attempt, req *http.Request) (*http.Response, error) {
-	defer close(a.returned)
-	defer t.end(a)
+	defer t.finish(a)
 
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		GotConn: func(got httptrace.GotConnInfo) {
@@ -79,47 +83,64 @@ func (t *Transport) send(a *attempt, req *http.Request) (*http.Response, error) 
 			}
 		},
 		WroteHeaders:         func() { a.wrote.Store(true) },
-		GotFirstResponseByte: func() { a.replying.Store(true) },
+		GotFirstResponseByte: func() { t.beginReply(a) },
 	})
 	return t.Transport.RoundTrip(req.WithContext(ctx))
 }
 
-// take makes a the latest attempt on conn. It returns the previous one, nil if that has ended.
-func (t *Transport) take(a *attempt, conn net.Conn) *attempt {
+// take begins a turn on conn. It returns the turn that must end first, if any. One without a reply
+// does not count: that connection is shared, as with HTTP/2.
+func (t *Transport) take(a *attempt, conn net.Conn) *turn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if a.ended || !reflect.ValueOf(conn).Comparable() || t.latest[conn] == a {
+	t.endTurnLocked(a)
+	if a.returned || !reflect.ValueOf(conn).Comparable() {
 		return nil
 	}
+
 	previous := t.latest[conn]
-	t.latest[conn] = a
-	a.conns = append(a.conns, conn)
+	a.turn = &turn{conn: conn, ended: make(chan struct{})}
+	t.latest[conn] = a.turn
+	if previous == nil || !previous.replying {
+		return nil
+	}
 	return previous
 }
 
-// end forgets a.
-func (t *Transport) end(a *attempt) {
+func (t *Transport) beginReply(a *attempt) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	a.ended = true
-	for _, conn := range a.conns {
-		if t.latest[conn] == a {
-			delete(t.latest, conn)
-		}
+	if a.turn != nil {
+		a.turn.replying = true
 	}
 }
 
-// await waits until a has returned its reply. It takes no context, because the cancellation of the
-// next request must not close the connection before that.
-func (a *attempt) await() {
-	if !a.replying.Load() {
-		return // the connection is shared, as with HTTP/2
-	}
+func (t *Transport) finish(a *attempt) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 
+	a.returned = true
+	t.endTurnLocked(a)
+}
+
+func (t *Transport) endTurnLocked(a *attempt) {
+	if a.turn == nil {
+		return
+	}
+	if t.latest[a.turn.conn] == a.turn {
+		delete(t.latest, a.turn.conn)
+	}
+	close(a.turn.ended)
+	a.turn = nil
+}
+
+// await takes no context: the cancellation of the next request must not close the connection
+// before the turn has ended.
+func (t *turn) await() {
 	select {
-	case <-a.returned:
+	case <-t.ended:
 	case <-time.After(maxWait):
 	}
 }

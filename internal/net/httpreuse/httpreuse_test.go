@@ -301,3 +301,28 @@ func TestHTTP2RequestsShareAConnection(t *testing.T) {
 		})
 	}
 }
+
+// TestDialerSendsRequests: they inherit the trace of the request that needs the connection.
+func TestDialerSendsRequests(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startServer(t)
+		lookUp := via(&http.Transport{DialContext: s.dial})
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if err := lookUp(ctx, "address"); err != nil {
+				return nil, err
+			}
+			return s.dial(ctx, network, addr)
+		}
+		send := via(httpreuse.Guard(&http.Transport{DialContext: dial}))
+
+		cancel, slow := send.start(t.Context(), "slow")
+		time.Sleep(2 * time.Second)
+
+		began := time.Now()
+		if err := send(t.Context(), "quick"); err != nil || time.Since(began) > 2*time.Second {
+			t.Errorf("two requests of a second each took %v: %v", time.Since(began), err)
+		}
+		cancel()
+		<-slow
+	})
+}
