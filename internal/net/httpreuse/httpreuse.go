@@ -75,16 +75,13 @@ type turn struct {
 func (t *Transport) send(a *attempt, req *http.Request) (*http.Response, error) {
 	defer t.finish(a)
 
-	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
-		GotConn: func(got httptrace.GotConnInfo) {
-			a.reused.Store(got.Reused)
-			if previous := t.take(a, got.Conn); previous != nil {
-				previous.await()
-			}
-		},
-		WroteHeaders:         func() { a.wrote.Store(true) },
-		GotFirstResponseByte: func() { t.beginReply(a) },
-	})
+	gotConn := func(got httptrace.GotConnInfo) {
+		a.reused.Store(got.Reused)
+		if previous := t.take(a, got.Conn); previous != nil {
+			previous.await()
+		}
+	}
+	ctx := withTrace(req.Context(), gotConn, func() { a.wrote.Store(true) }, func() { t.beginReply(a) })
 	return t.Transport.RoundTrip(req.WithContext(ctx))
 }
 

@@ -79,10 +79,10 @@ func (s *server) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return s.host.Dial(ctx, addr)
 }
 
-// requests returns those that have arrived since the last call.
-func (s *server) requests() (all []string) {
-	for len(s.got) > 0 {
-		all = append(all, <-s.got)
+// drain returns what c has now.
+func drain(c <-chan string) (all []string) {
+	for len(c) > 0 {
+		all = append(all, <-c)
 	}
 	return all
 }
@@ -182,7 +182,7 @@ func TestCancellationSparesTheOtherRequest(t *testing.T) {
 					if err := <-canceled; err == nil {
 						t.Error("the canceled request has succeeded")
 					}
-					if got := s.requests(); strings.Count(strings.Join(got, " "), spared+"=1") != 1 {
+					if got := drain(s.got); strings.Count(strings.Join(got, " "), spared+"=1") != 1 {
 						t.Errorf("the server got %q", got)
 					}
 				})
@@ -208,7 +208,7 @@ func TestSeveralConnectionsAreClosed(t *testing.T) {
 				time.Sleep(time.Second / 4)
 			}
 			time.Sleep(time.Second) // until both have their replies
-			s.requests()
+			drain(s.got)
 
 			_, result := via(roundTripper(func(r *http.Request) (*http.Response, error) {
 				if stream {
@@ -225,7 +225,7 @@ func TestSeveralConnectionsAreClosed(t *testing.T) {
 			if stream {
 				want = nil
 			}
-			if got := s.requests(); (err != nil) != stream || !slices.Equal(got, want) {
+			if got := drain(s.got); (err != nil) != stream || !slices.Equal(got, want) {
 				t.Errorf("stream %v: the server got %q, and the error is %v", stream, got, err)
 			}
 			if n := guarded.Tracked(); n != 0 {
@@ -269,7 +269,7 @@ func TestSentRequestIsNotRepeated(t *testing.T) {
 				if err := send(t.Context(), "abort"); err == nil {
 					t.Error("an aborted request has succeeded")
 				}
-				if got := s.requests(); !slices.Equal(got, []string{"first=1", "abort=1"}) {
+				if got := drain(s.got); !slices.Equal(got, []string{"first=1", "abort=1"}) {
 					t.Errorf("the server got %q", got)
 				}
 			})
@@ -324,5 +324,25 @@ func TestDialerSendsRequests(t *testing.T) {
 		}
 		cancel()
 		<-slow
+	})
+}
+
+func TestTraceOfTheCallerStillWorks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		events := make(chan string, 10)
+		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+			GetConn:              func(string) { events <- "get" },
+			GotConn:              func(httptrace.GotConnInfo) { events <- "got" },
+			WroteHeaders:         func() { events <- "wrote" },
+			GotFirstResponseByte: func() { events <- "reply" },
+		})
+		send := via(httpreuse.Guard(&http.Transport{DialContext: startServer(t).dial}))
+		if err := send(ctx, "traced"); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := drain(events); !slices.Equal(got, []string{"get", "got", "wrote", "reply"}) {
+			t.Errorf("the trace got %q", got)
+		}
 	})
 }
