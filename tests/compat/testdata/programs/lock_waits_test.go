@@ -4,14 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/httpapi"
 )
 
 // Many workers of one session poll a held lock. Each wait that times out must stay cheap.
@@ -101,31 +97,9 @@ func wantError(got, want error) error {
 	return nil
 }
 
-// remoteSession opens a session through a node's HTTP API. Unlike program.client, it uses the virtual
-// network, so a canceled request gets no reply, streams work, and requests count as bytes sent.
+// remoteSession opens a session with a remoteClient.
 func (p *program) remoteSession(name string) *client.Session {
-	const token = "the-token-of-all-programs"
-	agent := p.Network().Host(p.Node(name).Status().ControlAddr.Addr())
-	address := netip.AddrPortFrom(agent.Addr(), 8080).String()
-	listener, err := agent.Listen(p.t.Context(), address)
-	p.must(err)
-
-	handler := httpapi.New(p.Node(name), httpapi.Options{Token: token})
-	served := make(chan error, 1)
-	go func() { served <- httpapi.Serve(p.t.Context(), listener, handler) }()
-	p.t.Cleanup(func() { p.must(<-served) })
-
-	host := p.Network().Host(netip.MustParseAddr("192.0.2.1"))
-	transport := &http.Transport{
-		MaxIdleConnsPerHost: 256, // as in package client
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return host.Dial(ctx, address)
-		},
-	}
-	p.t.Cleanup(transport.CloseIdleConnections)
-
-	c, err := client.New(address, token, client.WithTransport(transport))
-	p.must(err)
+	c := p.remoteClient(name, func(context.Context) error { return nil })
 	session, err := c.Session(p.t.Context(), client.SessionOptions{TTL: 10 * time.Second})
 	p.must(err)
 	return session
