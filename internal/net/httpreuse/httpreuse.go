@@ -16,15 +16,16 @@ import (
 )
 
 const (
-	// maxWait bounds the wait for the previous request, which normally needs only a processor. The
-	// trace of a request can mislead: it also reports a 1xx reply on HTTP/2, and the requests of a dialer.
+	// maxWait bounds the wait for the previous request. That request normally returns at once, but
+	// its trace also reports a 1xx reply on HTTP/2, and the replies to a dialer's own requests.
 	maxWait = 100 * time.Millisecond
-	// maxAttempts ends the attempts if the request itself cannot be written.
+	// maxAttempts bounds the retries, because a request can be unwritable on every connection.
 	maxAttempts = 4
 )
 
-// Transport is an [http.Transport] whose requests use a connection only when the previous request
-// has returned. It is safe for concurrent use.
+// Transport is an [http.Transport] whose requests wait until the previous request on their
+// connection has returned. The wait takes 100 ms at most, and a context does not end it. A
+// Transport is safe for concurrent use.
 type Transport struct {
 	*http.Transport
 
@@ -133,8 +134,8 @@ func (t *Transport) endTurnLocked(a *attempt) {
 	a.turn = nil
 }
 
-// await takes no context: the cancellation of the next request must not close the connection
-// before the turn has ended.
+// await blocks until the turn ends, or for maxWait. It takes no context, because a canceled request
+// would close the connection while the turn still needs it.
 func (t *turn) await() {
 	select {
 	case <-t.ended:
