@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20270103033759-1ec84fe4d9e2
+	github.com/kith-go/kith v0.0.0-20270104031417-26978875a96b
 	google.golang.org/grpc v1.83.2
 )
 
