@@ -89,10 +89,13 @@ func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...t
 	return n.messages.Publish(ctx, topic, body, opts...)
 }
 
-// Subscribe subscribes to messages that any node, including this one, publishes from now on
-// under topics that begin with prefix, which may be empty. It does not block: peers learn of the
-// subscription in the background, and again after a restart; [transport.Subscription.Ready] waits
-// for those that are connected. Close the subscription when it is no longer needed.
+// Subscribe subscribes to all topics that begin with prefix or, with [transport.Exact], to that one
+// topic. Without Exact, "user.1" also matches "user.17", and "" matches every topic.
+//
+// The subscription gets the messages that any node, including this one, publishes from now on.
+// Subscribe does not block: peers learn of the subscription in the background, and again after a
+// restart; [transport.Subscription.Ready] waits for those that are connected. Close the
+// subscription when it is no longer needed.
 func (n *Node) Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error) {
 	return n.messages.Subscribe(prefix, opts...)
 }

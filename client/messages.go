@@ -187,8 +187,9 @@ type Publication struct {
 	Lost uint64 `json:"lost,omitempty"`
 }
 
-// Subscribe returns the messages that any node publishes under topics with the prefix. The first
-// event is a PublicationReady; no later message is missed without a PublicationLag.
+// Subscribe returns the messages that any node publishes under topics with the prefix: "user.1"
+// also matches "user.17". For one topic, use [Client.SubscribeExact]. The first event is a
+// PublicationReady; no later message is missed without a PublicationLag.
 //
 // It changes agents like [Client.Watch]; a PublicationLag marks that position. Messages need no
 // majority, so it yields no [ErrStale]. It ends like [Client.WatchNodes].
@@ -198,6 +199,30 @@ func (c *Client) Subscribe(ctx context.Context, prefix string) iter.Seq2[Publica
 		r.path = namePath("/subscribe/", prefix)
 	}
 	return follow(ctx, c.Stale(), r, decodePublication, func() cursor[Publication] { return new(publicationCursor) })
+}
+
+// SubscribeExact is [Client.Subscribe] for one topic: "user.1" does not match "user.17". An empty
+// topic gives transport.ErrSubject.
+//
+// An agent older than 0.11.0 also sends the messages of longer topics, which the client discards.
+// They can then cause a PublicationLag.
+func (c *Client) SubscribeExact(ctx context.Context, topic string) iter.Seq2[Publication, error] {
+	r := request{
+		op:       "subscribe",
+		name:     topic,
+		path:     namePath("/subscribe/", topic),
+		query:    url.Values{"exact": {"true"}},
+		optional: "exact",
+	}
+	if topic == "" {
+		r.err = fmt.Errorf("%w: empty", transport.ErrSubject)
+	}
+
+	decode := func(name, data string) (Publication, bool, error) {
+		p, known, err := decodePublication(name, data)
+		return p, known && (p.Kind != PublicationMessage || p.Topic == topic), err
+	}
+	return follow(ctx, c.Stale(), r, decode, func() cursor[Publication] { return new(publicationCursor) })
 }
 
 func decodePublication(_, data string) (event Publication, known bool, err error) {

@@ -1,6 +1,9 @@
 package client
 
 import (
+	"errors"
+	"maps"
+	"net/http"
 	"strings"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
@@ -21,4 +24,18 @@ func oldAgentHint(message string) string {
 		return "counters need kith 0.10.0 or later on the agent and all other nodes"
 	}
 	return ""
+}
+
+// optionalRefused reports whether err is the reply of an agent that does not know r.optional.
+func (r *request) optionalRefused(err error) bool {
+	e, ok := errors.AsType[*ReplyError](err)
+	return ok && r.optional != "" && e.Code == http.StatusBadRequest &&
+		strings.Contains(e.Message, `no parameter "`+r.optional+`"`)
+}
+
+// withoutOptional returns a copy of r without the parameter r.optional.
+func (r request) withoutOptional() request {
+	r.query = maps.Clone(r.query)
+	r.query.Del(r.optional)
+	return r
 }

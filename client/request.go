@@ -42,6 +42,7 @@ type request struct {
 	method   string      // "" is GET
 	path     string      // of [namePath], or without a name
 	query    url.Values  // not changed
+	optional string      // a parameter in query that is left out for an agent that does not know it
 	header   http.Header // not changed
 	body     []byte
 	maxBody  int          // 0 is the limit of values
@@ -168,6 +169,9 @@ func (c *Client) open(ctx context.Context, r request) (*response, error) {
 		resp, err := c.send(ctx, to, r, left)
 		if err != nil && c.token.renew(token, err) {
 			resp, err = c.send(ctx, to, r, left)
+		}
+		if err != nil && r.optionalRefused(err) {
+			resp, err = c.send(ctx, to, r.withoutOptional(), left)
 		}
 		if err == nil {
 			return resp, nil

@@ -95,7 +95,7 @@
 //	                             raw; parameters: timeout, fail-fast, one-way
 //	POST /publish/{topic}        publishes the body
 //	GET  /subscribe/{prefix}     a stream of the messages published under topics with the prefix:
-//	                             [Publication]; /subscribe is all topics
+//	                             [Publication]; ?exact=true is that one topic, /subscribe is all topics
 //
 // A stream requires the header "Accept: text/event-stream". HEAD is like GET without the body, except
 // for watches. Replies are JSON, except for raw values. An error is {"error": "…"} with a status of 400 or

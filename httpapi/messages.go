@@ -117,10 +117,16 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	if p := parse(r); p.err != nil {
+	p := parse(r, "exact")
+	var opts []transport.SubscribeOption
+	if p.flag("exact") {
+		opts = append(opts, transport.Exact())
+	}
+	if p.err != nil {
 		return p.err
 	}
-	sub, err := h.node.Subscribe(keyOf(r))
+
+	sub, err := h.node.Subscribe(keyOf(r), opts...)
 	if err != nil {
 		return outcome.With("subscribe", keyOf(r), err, outcome.NotDone)
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -174,6 +175,48 @@ func TestPublishAndSubscribe(t *testing.T) {
 	resp.Body.Close()
 	if resp.StatusCode != http.StatusNotAcceptable {
 		t.Errorf("without an Accept header: %s", resp.Status)
+	}
+}
+
+// The agent itself leaves out longer topics, for clients in other languages.
+func TestSubscribeExact(t *testing.T) {
+	_, bravo, _, url := startMessaging(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	subscribe := func(path string) *http.Response {
+		t.Helper()
+		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)
+		req.Header.Set("Accept", "text/event-stream")
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { resp.Body.Close() })
+		return resp
+	}
+
+	for query, first := range map[string]string{"a.1?exact=true": "a.1", "b.1?exact=false": "b.17"} {
+		body := bufio.NewReader(subscribe("/subscribe/" + query).Body)
+		events := httpwire.NewEventReader(body, httpwire.MaxReply, func() {})
+		if name, _, err := events.Next(); name != PublicationReady {
+			t.Fatalf("%s: the first event is %q, %v", query, name, err)
+		}
+
+		topic, _, _ := strings.Cut(query, "?")
+		for _, topic := range []string{topic + "7", topic} {
+			if _, err := bravo.Publish(ctx, topic, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, data, err := events.Next(); !strings.Contains(data, `"topic":"`+first+`"`) {
+			t.Errorf("%s: got %s, %v; want %s", query, data, err, first)
+		}
+	}
+
+	for _, path := range []string{"/subscribe?exact=true", "/subscribe/user.1?exact=perhaps"} {
+		if resp := subscribe(path); resp.StatusCode != http.StatusBadRequest {
+			t.Errorf("%s: %s", path, resp.Status)
+		}
 	}
 }
 

@@ -1079,9 +1079,10 @@ paths:
     get:
       tags: [messages]
       operationId: subscribe
-      summary: Receive what is published under topics with a prefix
+      summary: Receive what is published under topics with a prefix, or under one topic
       parameters:
         - {name: prefix, in: path, required: true, description: Topics that begin with it, schema: {type: string}, example: orders/}
+        - {name: exact, in: query, description: 'Receive only the topic that equals `prefix`. Agents older than 0.11.0 reject it with the status 400.', schema: {type: boolean}}
       responses: *publications
 
 components:

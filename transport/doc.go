@@ -43,7 +43,8 @@
 //
 // # Publications
 //
-// [Messenger.Publish] sends to all subscribers of a prefix of the topic, and stores nothing. Queues are
+// [Messenger.Subscribe] takes a prefix of topics or, with [Exact], one topic.
+// [Messenger.Publish] sends to all subscribers that match, and stores nothing. Queues are
 // limited, at the publisher for each connection and at the subscriber for each subscription. A slow
 // subscriber receives a [LagError] with the number of lost publications, at the place where they are
 // missing. After a broken connection it receives one without a number.

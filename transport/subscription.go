@@ -32,8 +32,15 @@ func (e *LagError) Error() string {
 	return fmt.Sprintf("kith: %d publications of %s lost: the connection is too slow", e.Lost, e.Peer)
 }
 
-// SubscribeOption changes one subscription.
+// SubscribeOption changes one subscription. A nil option has no effect.
 type SubscribeOption func(*Subscription)
+
+// Exact subscribes to one topic instead of a prefix: "user.1" then does not match "user.17".
+// Publications of longer topics are not returned, and take no room in the [Buffer].
+//
+// The subscriber's node discards them, so Exact works with publishers of any release. They still
+// use the connection to that node, and count in the result of Publish.
+func Exact() SubscribeOption { return func(s *Subscription) { s.exact = true } }
 
 // Buffer sets how many publications may wait to be read; the default is 4096. Together they
 // never have more than 64 MiB.
@@ -46,6 +53,7 @@ const maxBufferBytes = 64 * mebi
 type Subscription struct {
 	m      *Messenger
 	prefix string
+	exact  bool // prefix is the whole topic
 	limit  int
 
 	// established means that the reader can rely on getting each publication or a LagError. It is
@@ -66,18 +74,23 @@ type delivery struct {
 	lag     *LagError
 }
 
-// Subscribe returns the publications of all peers and this node, from now on, whose topics begin with prefix, which
-// may be empty. Peers are informed of the subscription in the background, including those that connect later, and
-// send only matching publications; Ready waits until they are informed. The error is ErrSubject or ErrClosed.
+// Subscribe subscribes to all topics that begin with prefix or, with [Exact], to that one topic.
+// Without Exact, "user.1" also matches "user.17", and "" matches every topic.
+//
+// The subscription gets the publications of all peers and this node from now on. Peers are informed
+// of it in the background, including those that connect later, and send only publications with the
+// prefix; Ready waits until they are informed. The error is ErrSubject or ErrClosed.
 //
 // A subscription beyond a node's Limits.Prefixes gets a LagError in place of that node's
 // publications. It begins to work, after a second LagError, within two seconds of there being room.
 func (m *Messenger) Subscribe(prefix string, opts ...SubscribeOption) (*Subscription, error) {
 	s := &Subscription{m: m, prefix: prefix, limit: 4096}
 	for _, opt := range opts {
-		opt(s)
+		if opt != nil {
+			opt(s)
+		}
 	}
-	err := cmp.Or(m.checkEnabled(), checkSubject(prefix, true))
+	err := cmp.Or(m.checkEnabled(), checkSubject(prefix, !s.exact))
 	if err == nil {
 		err = m.subs.add(s)
 	}
@@ -87,7 +100,7 @@ func (m *Messenger) Subscribe(prefix string, opts ...SubscribeOption) (*Subscrip
 	return s, nil
 }
 
-// Prefix returns the prefix given to Subscribe.
+// Prefix returns the prefix or topic given to Subscribe.
 func (s *Subscription) Prefix() string { return s.prefix }
 
 // Waiting returns the number of publications that wait to be read.

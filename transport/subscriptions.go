@@ -210,7 +210,9 @@ func (t *subscriptions) deliver(c *peerConn, publisher string, h head, body []by
 	t.mu.RUnlock()
 	d := delivery{message: Message{Peer: publisher, Subject: topic, Header: h.header(), Body: body}}
 	for _, s := range matching {
-		s.push(d)
+		if !s.exact || s.prefix == topic {
+			s.push(d)
+		}
 	}
 }
 

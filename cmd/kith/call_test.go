@@ -171,6 +171,13 @@ func TestPublishAndSubscribeCommands(t *testing.T) {
 	if c := <-code; c != exitOK || out.String() != "alpha  news/1  \"rain\"  (k=v)\nbravo  news/2  \"su\\x1bn\"\n" {
 		t.Errorf("the code is %d\n%s%s", c, &out, &errs)
 	}
+	subscribe("user.1", "--exact", "--count", "1")
+	cli(t, "publish", "user.17", "theirs", "--api", api).want(t, exitOK)
+	cli(t, "publish", "user.1", "mine", "--api", api).want(t, exitOK)
+	if c := <-code; c != exitOK || out.String() != "alpha  user.1  \"mine\"\n" {
+		t.Errorf("the code is %d\n%s%s", c, &out, &errs)
+	}
+	cli(t, "subscribe", "", "--exact", "--api", api).want(t, exitFailed, "invalid subject: empty")
 	subscribe("", "--count", "1", "--raw")
 	cliWith(t, "\xffraw", map[string]string{"KITH_API": api}, "publish", "x").want(t, exitOK)
 	if c := <-code; c != exitOK || out.String() != "\xffraw" {

@@ -41,28 +41,37 @@ terminal only with "-".`,
 
 func (a *app) subscribeCommand() *cobra.Command {
 	var most uint32
-	var raw bool
+	var exact, raw bool
 	cmd := &cobra.Command{
 		Use:     "subscribe PREFIX",
 		GroupID: groupMessages,
 		Short:   "print published messages",
 		Long: `Prints the messages that any node publishes under topics that begin with PREFIX; "" is
-all topics. Each line has the peer, the topic and the beginning of the body. It continues
+all topics. With --exact, PREFIX is one whole topic: user.1 then does not match user.17.
+
+Each line has the peer, the topic and the beginning of the body. It continues
 until it is interrupted, which is exit code 0, until --count messages were received, or
 until the agent ends (code 4). If messages were lost, because a reader or a connection
 was too slow, a line at that place says how many. When all connected peers know of the
 subscription, it prints a line on standard error; it may miss messages before that.`,
 		Example: `  kith subscribe deploy/
+  kith subscribe user.1 --exact
   kith subscribe "" --json | jq .body
   kith subscribe config/new --count 1 --raw > config.yaml`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := cmd.Flags()
 	numberFlag(f, &most, "count", "end after this `number` of messages")
+	f.BoolVar(&exact, "exact", false, "receive only the topic that equals PREFIX")
 	f.BoolVar(&raw, "raw", false, "print only the bodies, exactly as they are")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		subscribe := c.Subscribe
+		if exact {
+			subscribe = c.SubscribeExact
+		}
+
 		received := uint32(0)
-		for event, err := range c.Subscribe(ctx, args[0]) {
+		for event, err := range subscribe(ctx, args[0]) {
 			if ctx.Err() != nil {
 				return nil
 			}

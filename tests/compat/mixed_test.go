@@ -210,6 +210,7 @@ func (f *fleet) check(names []string) {
 	}
 
 	f.checkPublications(names)
+	f.checkExactTopic(names)
 }
 
 // awaitBalance waits until that many workers own two shards each.
@@ -247,5 +248,36 @@ func (f *fleet) checkPublications(names []string) {
 			}
 			return nil
 		})
+	}
+}
+
+// checkExactTopic subscribes to one topic at each node, with this release's client. Each node
+// publishes a longer topic first, which must not arrive.
+func (f *fleet) checkExactTopic(names []string) {
+	f.t.Helper()
+	received := make(map[string]*process.Output)
+	for _, name := range names {
+		subscriber := process.Start(f.t, f.command(f.t.Context(), "kith", "subscribe", "--api", f.address(name), "--exact", "user.1"))
+		defer subscriber.Kill()
+		received[name] = &subscriber.Stdout
+	}
+
+	for _, from := range names {
+		poll(f.t, func() error {
+			f.kith("publish", "--api", f.address(from), "user.17", "text")
+			f.kith("publish", "--api", f.address(from), "user.1", "from-"+from)
+			for to, output := range received {
+				if !output.Contains("from-" + from) {
+					return fmt.Errorf("no publication of %s has reached %s: %q", from, to, output)
+				}
+			}
+			return nil
+		})
+	}
+
+	for to, output := range received {
+		if output.Contains("user.17") {
+			f.t.Errorf("%s has received a longer topic: %q", to, output)
+		}
 	}
 }

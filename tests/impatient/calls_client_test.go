@@ -142,6 +142,10 @@ var clientCalls = []call{
 		c.publishBeside()
 		return follow(c, c.client.Subscribe(c.ctx(), c.id))
 	}},
+	{"client.SubscribeExact", func(c *caller) error {
+		c.publishBeside()
+		return follow(c, c.client.SubscribeExact(c.ctx(), c.id))
+	}},
 
 	{"client.WaitChange", func(c *caller) error {
 		at := c.changeKeySoon()

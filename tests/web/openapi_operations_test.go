@@ -264,6 +264,9 @@ func (c *client) messages() {
 	c.do(200, "POST", "/publish/orders%2Fnew", "17", "X-Message-Mark", "red")
 	all.next("message")
 	some.next("message")
+	one := c.stream("/subscribe/orders?exact=true")
+	defer one.close()
+	one.next("ready")
 	c.do(400, "POST", "/publish/two%0Alines", "")
 	c.do(406, "GET", "/subscribe/orders%2F", "")
 }

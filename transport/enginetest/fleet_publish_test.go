@@ -12,9 +12,9 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-func (f *fleet) subscribe(n *fleetNode, prefix string) *transport.Subscription {
+func (f *fleet) subscribe(n *fleetNode, prefix string, opts ...transport.SubscribeOption) *transport.Subscription {
 	f.Helper()
-	sub, err := n.Subscribe(prefix)
+	sub, err := n.Subscribe(prefix, opts...)
 	f.must(err)
 	f.must(sub.Ready(f.ctx()))
 	return sub
@@ -243,5 +243,24 @@ func TestFormerHubIsClosedQuietly(t *testing.T) {
 		f.publish(f.nodes[3], "still there")
 		f.expect(sub, f.nodes[3], "still there")
 		f.call(f.nodes[5], "sum")
+	})
+}
+
+// Hubs and other nodes subscribe to one topic, and get it from each other.
+func TestFleetExactTopic(t *testing.T) {
+	withFleet(t, 5, func(f *fleet) {
+		var subs []*transport.Subscription
+		for _, n := range f.nodes {
+			subs = append(subs, f.subscribe(n, "news", transport.Exact(), transport.Buffer(1)))
+		}
+
+		for _, n := range f.nodes {
+			_, err := n.Publish(f.Context(), "newsletter", nil)
+			f.must(err)
+			f.publish(n, "one")
+			for _, sub := range subs {
+				f.expect(sub, n, "one")
+			}
+		}
 	})
 }

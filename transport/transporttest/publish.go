@@ -68,6 +68,28 @@ var publications = []test{
 			c.Errorf("the subscription to all topics received %v", topics)
 		}
 	}},
+	{"Exact", func(c *cluster) {
+		n := c.start("alpha", "bravo")
+		exact := c.subscribe(n[1], "user.1", transport.Exact(), nil, transport.Buffer(1))
+		prefix := c.subscribe(n[1], "user.1")
+		for _, from := range n { // a peer, and the subscriber's own node
+			topics := []string{"user.17", "user.1/a", "user.1"}
+			for _, topic := range topics {
+				c.publish(from, topic, "x", 1)
+			}
+			for _, topic := range topics {
+				c.expect(prefix, from.name, topic, "x")
+			}
+			c.expect(exact, from.name, "user.1", "x") // the others would have filled its buffer
+		}
+
+		prefix.Close()
+		c.publish(n[0], "user.1", "y", 1)
+		c.expect(exact, "alpha", "user.1", "y")
+		if _, err := n[1].Subscribe("", transport.Exact()); !errors.Is(err, transport.ErrSubject) {
+			c.Errorf("an empty topic: %v", err)
+		}
+	}},
 	{"Unsubscribe", func(c *cluster) {
 		n := c.start("alpha", "bravo")
 		one, two := c.subscribe(n[1], "t"), c.subscribe(n[1], "t")
