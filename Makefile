@@ -8,9 +8,9 @@ LIBZMQ   := $(shell pkg-config --exists libzmq 2>/dev/null && echo libzmq)
 PACKAGES ?= ./... $(if $(LIBZMQ),./transport/zmq)
 FUZZTIME ?= 20s
 # Modules of their own, because of their dependencies.
-MODULES  := provider openstack contrib/otel contrib/certmagic contrib/grpc tests/gocron tests/web tests/compat
+MODULES  := provider openstack contrib/otel contrib/certmagic contrib/grpc contrib/scs tests/gocron tests/web tests/compat
 # Those that users install. They require a commit of the root module; see "make pin".
-PINNED   := provider openstack contrib/otel contrib/certmagic contrib/grpc
+PINNED   := provider openstack contrib/otel contrib/certmagic contrib/grpc contrib/scs
 OPENSTACK_TESTS := TestReal|TestContainers|TestObjects|Segments|Upload|TestResume|TestTimeLimit|TestDownload|TestKeep|TestScheduledBackups
 LONG_REDIS_TESTS := TestKilledGateways|TestPowerLoss|TestBrokenConnections|TestRestarts|TestSeveralGateways|TestRequests/keys
 # "make seeds" and "make soak" test SEEDS seeds, starting with FROM.

@@ -184,5 +184,6 @@ func TestGoAPICoversAllModules(t *testing.T) {
 		{"certmagic", "func Contrib_certmagic_New(", "func Contrib_certmagic_Open(", "Contrib_certmagic_New: removed"},
 		{"grpc", "func Contrib_grpc_NewResolver(", "func Contrib_grpc_New(", "Contrib_grpc_NewResolver: removed"},
 		{"otel", "func Contrib_otel_Instrument(", "func Contrib_otel_Trace(", "Contrib_otel_Instrument: removed"},
+		{"scs", "func Contrib_scs_New(", "func Contrib_scs_Open(", "Contrib_scs_New: removed"},
 	}, func(t *testing.T, edited string) []string { return apiBreaks(t, current, edited, all) })
 }

@@ -78,6 +78,7 @@ func TestGoCommand(t *testing.T) {
 		{"otel", module + "/contrib/otel", module + "/contrib/otel/...", "", ""},
 		{"certmagic", module + "/contrib/certmagic", module + "/contrib/certmagic/...", "", ""},
 		{"grpc", module + "/contrib/grpc", module + "/contrib/grpc/...", "", ""},
+		{"scs", module + "/contrib/scs", module + "/contrib/scs/...", "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.module != module {
@@ -109,7 +110,7 @@ func TestGoCommand(t *testing.T) {
 		modules := []string{module}
 		if complete { // their pins must not raise go-metrics either
 			modules = append(modules, module+"/provider", module+"/openstack",
-				module+"/contrib/otel", module+"/contrib/certmagic", module+"/contrib/grpc")
+				module+"/contrib/otel", module+"/contrib/certmagic", module+"/contrib/grpc", module+"/contrib/scs")
 		}
 		buildBesideHashiCorp(t, env, modules...)
 	})
@@ -154,7 +155,7 @@ func explainPin(t *testing.T) {
 // In the checkout, the nested modules use the root module beside them.
 func TestCheckoutUsesOwnCode(t *testing.T) {
 	top := checkout(t)
-	for _, nested := range []string{"provider", "openstack", "contrib/otel", "contrib/certmagic", "contrib/grpc"} {
+	for _, nested := range []string{"provider", "openstack", "contrib/otel", "contrib/certmagic", "contrib/grpc", "contrib/scs"} {
 		dir := newShell(t, filepath.Join(top, nested), "GOWORK=").run("go", "list", "-m", "-f", "{{.Dir}}", module)
 		if dir != top {
 			t.Errorf("%s uses the root module in %q", nested, dir)

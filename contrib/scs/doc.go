@@ -1,0 +1,42 @@
+// Package kithscs keeps the sessions of github.com/alexedwards/scs in a kith cluster, so that a
+// sign-in and a sign-out apply on all replicas of a program:
+//
+//	keyring, err := kv.NewKeyring(secret) // 32 random bytes, the same on all replicas
+//	...
+//	sessions := scs.New()
+//	sessions.Store, err = kithscs.New(node, keyring)
+//	...
+//	http.ListenAndServe(":8080", sessions.LoadAndSave(mux))
+//
+// Put nothing into a session before the sign-in: each session uses memory on every node, and the
+// cluster's quota, until it ends. With IdleTimeout, each request of a session is a write.
+//
+// Leave HashTokenInStore off. The store hashes tokens itself. With that setting, scs hashes them
+// twice during Iterate, and Destroy deletes nothing there.
+//
+// # Secrets
+//
+// A key is named after a hash of the token, and its value is encrypted. So listings, errors, logs
+// and backups reveal neither tokens nor the content of sessions.
+//
+// To rotate the keyring without losing a session, finish each step on all replicas before the next:
+//
+//  1. Deploy kv.NewKeyring(old, next).
+//  2. Deploy kv.NewKeyring(next, old).
+//  3. Call node.KV().Reencrypt(ctx, kithscs.DefaultPrefix, keyring) on one replica.
+//  4. Deploy kv.NewKeyring(next).
+//
+// A replica that lacks the encryption key of a session returns an error, and leaves the session as
+// it is. If an encryption key is lost or has leaked, deploy a new one, and then sign all users out
+// with node.KV().DeletePrefix(ctx, kithscs.DefaultPrefix).
+//
+// # Sign-out
+//
+// A deleted token stays dead for an hour, so a slower request cannot save the session again. A
+// session can still return:
+//
+//   - through a request that lasts longer than that hour;
+//   - under a new token, if a concurrent request calls RenewToken;
+//   - through a concurrent request, if the session had expired before the sign-out;
+//   - when you restore a backup from before the sign-out.
+package kithscs
