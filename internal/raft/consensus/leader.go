@@ -41,6 +41,7 @@ type leader struct {
 	refused     bool          // raft accepts no proposals until the next tick
 	inFlight    int           // entries that are proposed and not applied
 	proposedAt  time.Duration // the latest of them
+	appliedAt   time.Duration // the latest entry that was applied
 	ownEntry    bool          // the latest entry has no commands of other nodes
 	batchDelay  batchDelay
 	commitDelay commitDelay
@@ -174,6 +175,7 @@ func (l *leader) onTick() {
 
 // afterApply is called when entries up to last were applied, and this node's callers were answered.
 func (l *leader) afterApply(last *pb.Entry, out state.Outcome) {
+	l.appliedAt = l.clock()
 	l.leases.Remove(out.Ended)
 	if l.paces() {
 		l.hurryCallers(out.Changes)

@@ -21,6 +21,10 @@ const (
 	// to entriesPerRoundTrip entries overlap.
 	minDistance         = 500 * time.Microsecond
 	entriesPerRoundTrip = 16
+	// sweepPause is how long the leader must have been idle before it proposes an entry only to
+	// delete more expired keys. Writes that follow each other delete them with their own entries, and
+	// wait for no others.
+	sweepPause = 3 * time.Millisecond
 )
 
 // proposeBatches proposes queued commands. Batches that other nodes have sent to a former leader
@@ -47,7 +51,7 @@ func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 	}
 
 	for delay, ok := l.proposeDelay(); ok && delay == 0; delay, ok = l.proposeDelay() {
-		if batches := l.nextEntry(); len(batches) == 0 || !l.proposeEntry(batches) {
+		if batches := l.nextEntry(); len(batches) == 0 && !l.isSweepDue() || !l.proposeEntry(batches) {
 			return
 		}
 	}
@@ -58,10 +62,12 @@ func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 func (l *leader) proposeDelay() (time.Duration, bool) {
 	q, own := &l.queue, l.proposals.Queued()
 	switch {
-	case l.refused || l.patience.IsSilent() || own == 0 && q.next() == nil:
+	case l.refused || l.patience.IsSilent():
 		return 0, false
 	case l.hung || l.store.IsFull(): // a pass follows the write
 		return 0, false
+	case own == 0 && q.next() == nil:
+		return l.sweepDelay()
 	case q.batches.Bytes() >= q.entryBytes():
 		return 0, true
 	case l.distance >= minDistance:
@@ -70,6 +76,20 @@ func (l *leader) proposeDelay() (time.Duration, bool) {
 		return l.batchDelay.remaining(l.clock(), q.commands+own), true
 	}
 	return max(0, maxEntryDelay-(l.clock()-l.proposedAt)), true
+}
+
+// sweepDelay is proposeDelay for an entry without commands. An entry deletes a limited number of
+// expired keys, and the rest need not wait for the next tick.
+func (l *leader) sweepDelay() (time.Duration, bool) {
+	if due, ok := l.machine.NextExpiry(); !ok || due > l.machine.Time() || l.inFlight >= entriesPerRoundTrip {
+		return 0, false
+	}
+	return max(0, sweepPause-(l.clock()-max(l.proposedAt, l.appliedAt))), true
+}
+
+func (l *leader) isSweepDue() bool {
+	delay, ok := l.sweepDelay()
+	return ok && delay == 0
 }
 
 // schedulePropose makes the loop propose what is still queued when its delay is over.
