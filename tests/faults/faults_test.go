@@ -17,7 +17,7 @@ import (
 // TestRandomFaults runs clients that write, read, count and hold locks, while nodes are killed, lose power, are paused and
 // partitioned, lose their disks, leave the peers list for a while and have wrong clocks, while firewalls reject and
 // proxies die, and checks the results.
-// Nodes also half work. After that, a half failure or a strain lasts long enough to count its harm.
+// No key with a TTL may expire early. Nodes also half work. After that, a half failure or a strain lasts long enough to count its harm.
 // An ordinary cluster ends with a check of Containment.
 // Locks are held by nodes, by several handles of one client, and over HTTP.
 // Every other seed has observers, some have zones or a spare, and a few have so many learners that some are paced. make soak runs thousands of seeds.
@@ -57,6 +57,9 @@ func randomFaults(t *testing.T, seed uint64) {
 		wg.Go(func() { runWorkload(ctx, t, work, h, c, names) })
 		counter := &check.Counter{Key: "counter"}
 		wg.Go(func() { runAdders(ctx, counter, c, names, seed) })
+		expiring := new(expiringKeys)
+		wg.Go(func() { expiring.write(ctx, c, names, seed) })
+		watchers.Go(func() { expiring.check(watching, t, c) })
 		queuers := &queueClients{h: h, seed: seed, names: names, node: running, think: 100 * time.Millisecond}
 		wg.Go(func() { queuers.run(ctx, 2) })
 
