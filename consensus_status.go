@@ -100,7 +100,7 @@ type ConsensusStatus struct {
 	// it needs to write its log.
 	DiskFull bool `json:"disk_full,omitempty"`
 	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs count in
-	// that time.
+	// that time. It can step back after an outage.
 	AgreedTime uint64 `json:"-"`
 	// Pending says what the leader waits for before it changes the members. Only the leader sets it.
 	Pending []string `json:"pending,omitempty"`

@@ -27,8 +27,9 @@ type Entry struct {
 	Value []byte // owned by the caller; nil if it is empty
 	// Revision is that of the last change, Created that of the change that created the key.
 	Revision, Created Revision
-	// TTL is the time until the key expires, by this node's estimate of the cluster's time;
-	// 0: it does not expire.
+	// TTL is the time until the key expires, by this node's estimate of the cluster's time; 0: it
+	// does not expire. An overdue key has 1 ms. On a node that is cut off, a stale read shows that
+	// until the node returns. After an outage, the TTL can be longer than before.
 	TTL time.Duration
 	// Ephemeral keys are deleted with the session that they belong to.
 	Ephemeral bool

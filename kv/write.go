@@ -22,8 +22,9 @@ type Lifetime struct {
 
 func (Lifetime) setOption() {}
 
-// TTL deletes the key this long after the write. The cluster measures the time, which can stand still while there is no
-// leader, so the key may exist for longer. ttl must be positive and is rounded up to milliseconds.
+// TTL deletes the key this long after the write, and never earlier, apart from the error of the
+// clocks' rates. It can be late while there is no leader, after an outage or a restart, and for
+// seconds when very many keys expire. ttl must be positive and is rounded up to milliseconds.
 func TTL(ttl time.Duration) Lifetime { return Lifetime{ttl: ttl} }
 
 // Ephemeral deletes the key when the session of the node that writes it ends: when the node leaves,

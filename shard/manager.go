@@ -76,7 +76,7 @@ type Parts struct {
 	Timeline *timeline.Log        // gets the rebalances
 	Log      *slog.Logger         // gets failures
 
-	// AgreedTime returns the cluster's time in milliseconds.
+	// AgreedTime returns the cluster's time in milliseconds. It can step back after an outage.
 	AgreedTime func() uint64
 	// RaiseFeature raises the cluster's feature level if all members support that. It blocks for a
 	// few seconds at most.

@@ -57,6 +57,7 @@ var detections = []struct {
 	{TrustProxy, "./tests/cluster", "^TestRefusalIsNoCrash$/^proxy$", nil},
 	{NoGoodbye, "./internal/net/link", "^TestSentinelEnds$", nil},
 	{KeepFIN, "./internal/raft/consensus", "^TestCrashDetection$", nil},
+	{KeepOwnTime, "./tests/cluster", "^TestTTLIsKeptWhenSurvivorLeads$", nil},
 	{ExpireDeposed, "./internal/raft/state", "^TestTimeCountsOnlyInItsTerm$", nil},
 	{TokenReused, "./tests/faults", "^TestRandomFaults$", untilCaught},
 	{PromoteEarly, "./internal/raft/consensus/planner", "^TestController$", nil},

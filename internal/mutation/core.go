@@ -56,6 +56,8 @@ const (
 	KeepFIN Kind = "keep-fin"
 	// ExpireDeposed applies time and expired sessions that a deposed leader has proposed.
 	ExpireDeposed Kind = "expire-deposed"
+	// KeepOwnTime keeps an estimate of the agreed time that is ahead of a new leader's.
+	KeepOwnTime Kind = "keep-own-time"
 	// TokenReused gives the first slot of an empty queue the token 1.
 	TokenReused Kind = "token-reused"
 	// PromoteEarly makes voters of learners that lack a part of the log.

@@ -6,12 +6,13 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 )
 
-// agreedClock estimates agreed time (S17): the latest one that was applied, advanced by this node's
+// agreedClock estimates agreed time (S17): the latest one that was heard, advanced by this node's
 // own clock. A leader proposes what its estimate shows, so a change of leader costs no time.
 type agreedClock struct {
 	base  uint64        // agreed time, in milliseconds
 	at    time.Duration // the clock at base
-	heard uint64        // the last agreed time that was applied
+	heard uint64        // the last agreed time that was applied, or that a leader has stated
+	term  uint64        // of the last leader whose time was adopted; see leader_time.go
 }
 
 func (c *agreedClock) now(clock time.Duration) uint64 {
@@ -25,6 +26,10 @@ func (c *agreedClock) update(agreed uint64, clock time.Duration) {
 		return
 	}
 	c.heard = agreed
+	c.raise(agreed, clock)
+}
+
+func (c *agreedClock) raise(agreed uint64, clock time.Duration) {
 	drift := uint64(max(0, float64(clock-c.at)*2*session.ClockError) / float64(time.Millisecond))
 	if agreed+drift >= c.now(clock) {
 		c.base, c.at = agreed, clock

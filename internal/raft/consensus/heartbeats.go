@@ -26,6 +26,7 @@ func (m *member) addTiming(msg *pb.Message, to *peer) {
 		to.measured = m.tick
 		msg.Index = new(uint64(m.clock()/time.Microsecond) + 1)
 		msg.RejectHint = new(uint64(m.timer.Response() / time.Microsecond))
+		m.addLeaderTime(msg)
 		if m.timer.Setting() < timeouts.Election {
 			msg.Vote = new(uint64(m.timer.Setting() / time.Microsecond))
 		}

@@ -228,6 +228,7 @@ func (m *member) step(msg *pb.Message) {
 	}
 
 	m.measure(msg)
+	m.takeLeaderTime(msg)
 	m.ifLeading(func(l *leader) { l.noteMessage(msg) })
 	switch msg.GetType() {
 	case pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVoteResp:

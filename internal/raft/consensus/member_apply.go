@@ -97,8 +97,9 @@ func (m *member) stateChanged(clusterChanged bool) {
 		close(m.replayed)
 	}
 
-	// A leader must not fall behind by the time that its own entries take.
-	if !m.isEstablishedLeader() {
+	// A leader must not fall behind by the time that its own entries take. A follower that has adopted
+	// the leader's time needs no entries for it.
+	if !m.isEstablishedLeader() && m.agreedTime.term < m.term {
 		m.agreedTime.update(m.machine.Time(), m.clock())
 	}
 }

@@ -55,6 +55,7 @@ func (m *member) sendMessage(msg *pb.Message) bool {
 		return m.connect(to).fast.Send(link.KindRaft, encodeMessage(msg))
 	}
 
+	m.addLeaderTime(msg)
 	sent := m.connect(to).bulk.Send(link.KindRaft, encodeMessage(msg))
 	if !sent {
 		m.node.ReportUnreachable(msg.GetTo())

@@ -1,0 +1,70 @@
+package consensus
+
+import (
+	"testing"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
+)
+
+func TestLeaderTimeIsEncoded(t *testing.T) {
+	for _, want := range []uint64{0, 1, 1 << 63} {
+		msg := message(pb.MsgHeartbeat, 2, 5)
+		if _, ok := leaderTime(msg); ok {
+			t.Fatal("a message of release 0.10.0 has a time")
+		}
+
+		setLeaderTime(msg, want)
+		msg, err := decodeMessage(encodeMessage(msg))
+		if got, ok := leaderTime(msg); err != nil || !ok || got != want {
+			t.Errorf("got %d, %t, %v; want %d", got, ok, err, want)
+		}
+	}
+}
+
+// Each step is a message of a leader. The member's own estimate begins an hour ahead.
+func TestMemberFollowsLeaderTime(t *testing.T) {
+	const s = 1000 // agreed time is in milliseconds
+	heartbeat := func(from, term uint64) *pb.Message { return message(pb.MsgHeartbeat, from, term) }
+	appendAt := func(index, commit uint64) *pb.Message {
+		app := message(pb.MsgApp, 2, 5)
+		app.Index, app.LogTerm, app.Commit = new(index-1), new(uint64(5)), &commit
+		if index == 2 {
+			app.LogTerm = new(uint64(1))
+		}
+		app.Entries = []*pb.Entry{{Index: &index, Term: app.Term, Data: state.AppendEntryHeader(nil, 5, index*s, nil)}}
+		return app
+	}
+
+	bubble.Test(t, func(t *testing.T) {
+		m := startMember(t, memdisk.New())
+		inLoop(t, m, func() { m.agreedTime = agreedClock{base: 3600 * s, at: m.clock()} })
+
+		for _, step := range []struct {
+			what         string
+			msg          *pb.Message
+			stated, want uint64
+		}{
+			{"an entry without a heartbeat or a commit", appendAt(2, 1), 20 * s, 20 * s},
+			{"no step ahead before an entry of the term is applied", heartbeat(2, 5), 30 * s, 20 * s},
+			{"the first entry is applied", appendAt(3, 2), 30 * s, 20 * s},
+			{"the leader's time is adopted", heartbeat(2, 5), 30 * s, 30 * s},
+			{"a late message", appendAt(4, 4), 25 * s, 30 * s},
+			{"a former leader", heartbeat(3, 4), 10 * s, 30 * s},
+			{"a new leader that has restarted", heartbeat(3, 6), 4 * s, 4 * s},
+		} {
+			setLeaderTime(step.msg, step.stated)
+			inLoop(t, m, func() { m.step(step.msg) })
+			inLoop(t, m, func() {
+				if got := m.agreedTime.now(m.clock()); got != step.want {
+					t.Errorf("%s: the estimate is %v, want %v", step.what,
+						time.Duration(got)*time.Millisecond, time.Duration(step.want)*time.Millisecond)
+				}
+			})
+		}
+	})
+}
