@@ -1,0 +1,118 @@
+package ratelimit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kv"
+)
+
+const (
+	// timeout outlasts an election, and the 3 s after which Add names a node whose release is unknown.
+	timeout = 5 * time.Second
+	// grace is how long calls wait for the first probe after a pause, and the length of a pause.
+	// Without it, the first burst after an outage would fail, however long ago that has ended.
+	grace = 250 * time.Millisecond
+)
+
+var errTimeout = fmt.Errorf("the cluster has not answered in %v: %w", timeout, context.DeadlineExceeded)
+
+// gate limits the time of calls to the cluster. During an outage it lets one at a time pass, the
+// probe. The zero gate is open.
+type gate struct {
+	outage atomic.Pointer[error] // the cause; nil while the cluster answers
+
+	mu        sync.Mutex
+	probe     chan struct{} // closed when the probe ends; nil if none runs
+	idleSince time.Time     // when the last try ended
+	graceEnd  time.Time
+}
+
+// pass runs call with the time-out, or returns the cause of the outage.
+func (g *gate) pass(ctx context.Context, call func(context.Context) error) error {
+	isProbe, err := g.enter(ctx)
+	if err != nil {
+		return outcome.Exactly("", "", err, outcome.NotDone)
+	}
+	defer func() {
+		if isProbe && !(mutation.Bug(mutation.RateLimitKeepsProbe) && ctx.Err() != nil) {
+			g.endProbe()
+		}
+	}()
+
+	limited, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
+	defer cancel()
+	err = call(limited)
+
+	switch {
+	case err != nil && context.Cause(limited) == errTimeout:
+		g.close(err)
+	case err != nil && ctx.Err() != nil: // the caller has given up, which says nothing about the cluster
+	case errors.Is(err, kv.ErrInvalid): // the feature level is too low, which can take seconds to find out
+		g.close(err)
+	case g.outage.Load() != nil:
+		g.outage.Store(nil)
+	}
+	return err
+}
+
+// enter returns an error unless the gate is open, or the caller has become the probe.
+func (g *gate) enter(ctx context.Context) (isProbe bool, _ error) {
+	for {
+		cause := g.outage.Load()
+		if cause == nil {
+			return false, nil
+		}
+
+		running, wait := g.beginProbe()
+		switch {
+		case running == nil:
+			return true, nil
+		case wait <= 0:
+			return false, *cause
+		}
+
+		select {
+		case <-running:
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return false, context.Cause(ctx)
+		}
+	}
+}
+
+// beginProbe makes the caller the probe, or returns the running one and how long to wait for it.
+func (g *gate) beginProbe() (running <-chan struct{}, wait time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.probe != nil {
+		return g.probe, time.Until(g.graceEnd)
+	}
+
+	g.probe = make(chan struct{})
+	if time.Since(g.idleSince) > grace {
+		g.graceEnd = time.Now().Add(grace)
+	}
+	return nil, 0
+}
+
+func (g *gate) endProbe() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	close(g.probe)
+	g.probe, g.idleSince = nil, time.Now()
+}
+
+// close begins or continues an outage.
+func (g *gate) close(cause error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.idleSince = time.Now()
+	g.outage.Store(&cause)
+}
