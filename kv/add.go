@@ -41,7 +41,9 @@ type AddResult struct {
 // Add adds delta, which may be negative or 0, to the number in a key. Concurrent calls never conflict,
 // and each takes effect once. The value is a decimal int64, which Get and Typed[int64] read. A key that
 // does not exist, or has expired, counts as 0. A [Lifetime] applies only if the call creates the key:
-// one that exists keeps its own.
+// one that exists keeps its own. So a counter without a TTL never gets one, as after a Set without a TTL,
+// or an Add without one that comes after the key has expired. To limit a rate, use package
+// [github.com/kith-go/kith/ratelimit], which handles that.
 //
 // Add blocks and fails as Set does. If the sum would pass a [Bound], the error contains a *BoundError.
 // A value that is not such a number, or an overflow, fails with ErrInvalid. These errors change

@@ -1,5 +1,5 @@
 // Command ratelimit is a web service whose replicas share a rate limit for each client address. The
-// counts are in the cluster, so they stay exact while replicas restart. limiter.go has the middleware.
+// counts are in the cluster, so they stay exact while replicas restart.
 //
 //	export PEERS_PATH=testdata/peers/loopback.json
 //	go run ./examples/ratelimit -name alpha -listen localhost:8081 &
@@ -21,43 +21,52 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/ratelimit"
 )
 
 func main() {
 	var cfg kith.Config
-	var l limits
+	var limit ratelimit.Limit
 	flag.StringVar(&cfg.Name, "name", "", "name of this replica in the peers file")
-	flag.Int64Var(&l.requests, "requests", 10, "requests of one client in a window")
-	flag.Int64Var(&l.clients, "clients", 100_000, "new clients in a window")
-	flag.DurationVar(&l.window, "window", time.Minute, "length of a window")
-	flag.BoolVar(&l.failOpen, "fail-open", false, "serve requests that cannot be counted")
+	flag.IntVar(&limit.Calls, "requests", 10, "requests of one client in a window")
+	flag.IntVar(&limit.Clients, "clients", 100_000, "new clients in a window")
+	flag.DurationVar(&limit.Per, "window", time.Minute, "length of a window")
+	flag.BoolVar(&limit.LocalFallback, "fail-open", false, "count in this replica if the cluster cannot")
 	listen := flag.String("listen", "localhost:8080", "serve at this address")
 	flag.Parse()
-	if l.requests < 1 || l.clients < 1 || l.window <= 0 {
+	if limit.Calls < 1 || limit.Clients < 1 || limit.Per <= 0 {
 		log.Fatal("-requests, -clients and -window must be positive")
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, cfg, l, *listen); err != nil && !errors.Is(err, context.Canceled) {
+	if err := run(ctx, cfg, limit, *listen); err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
 
 // run serves until ctx or the node ends.
-func run(ctx context.Context, cfg kith.Config, l limits, listen string) error {
+func run(ctx context.Context, cfg kith.Config, limit ratelimit.Limit, listen string) error {
 	node, err := kith.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer node.Close()
 
+	limiter, err := ratelimit.New(node, "hello", limit)
+	if err != nil {
+		return err
+	}
+
+	// Behind load balancers, pass their networks to ByAddress.
+	handler := limiter.Middleware(ratelimit.ByAddress())(http.HandlerFunc(hello))
+
 	// The port opens when this replica can count.
 	if err := node.Ready(ctx); err != nil {
 		return err
 	}
 
-	server := &http.Server{Addr: listen, Handler: limit(node.KV(), l, http.HandlerFunc(hello)), ReadTimeout: 5 * time.Second}
+	server := &http.Server{Addr: listen, Handler: handler, ReadTimeout: 5 * time.Second}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 
