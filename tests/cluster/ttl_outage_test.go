@@ -36,8 +36,8 @@ func TestTTLIsKeptWhenSurvivorLeads(t *testing.T) {
 		quiet, outage time.Duration
 		rejoins       bool // alpha is back before the write
 	}{
-		"long outage":            {0, 11 * time.Minute, true},
-		"long time without use":  {time.Minute, time.Second, true},
+		"long outage":             {0, 11 * time.Minute, true},
+		"long time without use":   {time.Minute, time.Second, true},
 		"write before its return": {0, 2 * time.Minute, false},
 	} {
 		t.Run(name, func(t *testing.T) {
