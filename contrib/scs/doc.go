@@ -14,6 +14,8 @@
 // Leave HashTokenInStore off. The store hashes tokens itself. With that setting, scs hashes them
 // twice during Iterate, and Destroy deletes nothing there.
 //
+// In tests, call scs.New outside kithtest.Virtual: it starts a goroutine that never ends.
+//
 // # Secrets
 //
 // A key is named after a hash of the token, and its value is encrypted. So listings, errors, logs
