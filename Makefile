@@ -25,7 +25,7 @@ RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
 SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-power compat compat-latest baseline mixed-nodes mixed-fleets \
-	test-manual test-previous-modules faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
+	test-manual test-previous-modules test-previous-root faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
 
@@ -243,6 +243,17 @@ test-previous-modules: ## build the latest release's nested modules with this ro
 			echo "$$m of $(REV)" && $(GO) -C "$$dir/$$m" mod edit -replace "github.com/kith-go/kith=$(CURDIR)" && \
 				$(GO) -C "$$dir/$$m" build -mod=mod ./... || exit 1; \
 		done
+
+# A pin does not raise a program's tagged root module. So contrib/scs keeps working with the root module
+# of 0.10.0, wherever its pin moves.
+.PHONY: test-previous-root
+test-previous-root: REV = 26978875
+test-previous-root: ## test contrib/scs with the root module of 0.10.0
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && export GOWORK=off && \
+		git archive -o "$$dir/source.tar" "$(REV)" && tar -xf "$$dir/source.tar" -C "$$dir" && \
+		rm -rf "$$dir/contrib/scs" && cp -R contrib/scs "$$dir/contrib" && \
+		$(GO) -C "$$dir/contrib/scs" mod edit -replace github.com/kith-go/kith=../.. && \
+		$(GO) -C "$$dir/contrib/scs" test -mod=mod -vet=off ./...
 
 # Writes the baselines of the commit REV to testdata/RELEASE; see testdata/README.md.
 baseline: tools ## record a release; REV=commit RELEASE=version
