@@ -12,7 +12,8 @@ type Limits struct {
 	StateBytes uint64 `json:"state_bytes"`
 	// KeyBytes bounds the name of a key. The default is 1 KiB, the maximum 16 KiB.
 	KeyBytes uint64 `json:"key_bytes"`
-	// ValueBytes bounds the value of a key. The default is 1 MiB, the maximum 16 MiB.
+	// ValueBytes bounds the value of a key. The default is 1 MiB. It can be set to up to 16 MiB,
+	// but no value reaches 8 MiB: that is kv.MaxTxn, the limit for a write with its key and conditions.
 	ValueBytes uint64 `json:"value_bytes"`
 	// TxnOps bounds the conditions, and the operations, of one transaction. The default is 128.
 	TxnOps uint64 `json:"txn_ops"`

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -103,6 +105,16 @@ func TestInvalidTxn(t *testing.T) {
 		}
 		wantError(t, err, kv.ErrInvalid, outcome.NotDone, "commit")
 	}
+}
+
+// A higher limit for values does not raise the limit for a write.
+func TestLargestValue(t *testing.T) {
+	s := replicatest.New(&statepb.Limits{ValueBytes: 16 << 20}).Join().KV()
+	value := make([]byte, kv.MaxTxn)
+
+	must(s.Set(t.Context(), "key", value[:kv.MaxTxn-64]))
+	_, err := s.Set(t.Context(), "key", value)
+	wantError(t, err, kv.ErrTooLarge, outcome.NotDone, "set")
 }
 
 func TestMaxTxn(t *testing.T) {
