@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/nilptr"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/kithtype"
@@ -184,7 +185,7 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(warnings{slog.Default().Handler()})
 	}
-	if c.Network == nil {
+	if nilptr.Clear(c.Network) == nil {
 		c.Network = link.System{}
 	}
 

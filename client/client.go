@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/boottime"
 	"github.com/kith-go/kith/internal/net/httpreuse"
+	"github.com/kith-go/kith/internal/nilptr"
 )
 
 // DefaultAddr is where an agent serves the API by default.
@@ -72,13 +73,14 @@ type Client struct {
 	reads, writes *admit.Gate // of keys
 }
 
-// Option configures a [Client].
+// Option configures a [Client]. Nil means no option.
 type Option func(*Client)
 
 // WithTransport makes the client send its requests with t. Addresses of unix sockets need the
-// default transport. For a private certificate authority, see [WithCAFile].
+// default transport. For a private certificate authority, see [WithCAFile]. Nil means
+// [http.DefaultTransport].
 func WithTransport(t http.RoundTripper) Option {
-	return func(c *Client) { c.http.Transport = t }
+	return func(c *Client) { c.http.Transport = nilptr.Clear(t) }
 }
 
 // WithStreamTimeout sets the time without an event or heartbeat after which a stream counts as
@@ -117,7 +119,9 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 	transport := c.newTransport()
 	c.http.Transport = transport
 	for _, option := range options {
-		option(c)
+		if option != nil {
+			option(c)
+		}
 	}
 
 	bases, err := parseAddresses(addresses, c.setup.wantsTLS())

@@ -13,7 +13,7 @@ import (
 //
 // The cluster checks the fences when it commits a change. If one does not hold, the error matches
 // [kv.ErrNotHeld] and nothing was changed. An agent older than 0.5.0 rejects the request with an
-// error that matches [kv.ErrInvalid]. Only [Client.IfHeld] creates a usable Fenced.
+// error that matches [kv.ErrInvalid]. Changes through a nil or zero Fenced fail with that error too.
 type Fenced struct {
 	c      *Client
 	fences []string
@@ -41,34 +41,46 @@ func (c *Client) IfHeld(h kv.Holder, more ...kv.Holder) *Fenced {
 
 // Set is [Client.Set] with the fences.
 func (f *Fenced) Set(ctx context.Context, key string, value []byte, o WriteOptions) (kv.Revision, error) {
-	return f.c.revision(ctx, f.fence(o.set(key, value)))
+	return f.client().revision(ctx, f.fence(o.set(key, value)))
 }
 
 // Add is [Client.Add] with the fences.
 func (f *Fenced) Add(ctx context.Context, key string, delta int64, o AddOptions) (kv.AddResult, error) {
-	return f.c.add(ctx, f.fence(o.add(key, delta)))
+	return f.client().add(ctx, f.fence(o.add(key, delta)))
 }
 
 // Delete is [Client.Delete] with the fences.
 func (f *Fenced) Delete(ctx context.Context, key string, o WriteOptions) (kv.Revision, error) {
-	return f.c.revision(ctx, f.fence(o.delete(key)))
+	return f.client().revision(ctx, f.fence(o.delete(key)))
 }
 
 // DeletePrefix is [Client.DeletePrefix] with the fences.
 func (f *Fenced) DeletePrefix(ctx context.Context, prefix string) (int, kv.Revision, error) {
-	return f.c.deletePrefix(ctx, f.fence(deletePrefixRequest(prefix)))
+	return f.client().deletePrefix(ctx, f.fence(deletePrefixRequest(prefix)))
 }
 
 // Commit is [Client.Commit] with the fences. They guard both branches: if one does not hold,
 // neither Then nor Else is applied. To choose the branch by a fence, use the condition [IfHeld].
 func (f *Fenced) Commit(ctx context.Context, t Txn) (TxnResult, error) {
-	return f.c.commit(ctx, f.fence(txnRequest(t)))
+	return f.client().commit(ctx, f.fence(txnRequest(t)))
+}
+
+// client returns nil for a nil or zero Fenced, whose requests fail before they need a client.
+func (f *Fenced) client() *Client {
+	if f == nil {
+		return nil
+	}
+	return f.c
 }
 
 func (f *Fenced) fence(r request) request {
-	r.query[httpwire.FenceParameter] = f.fences
-	if f.err != nil {
+	switch {
+	case f.client() == nil:
+		r.err = fmt.Errorf("%w: the Fenced is nil or zero: create it with Client.IfHeld", kv.ErrInvalid)
+	case f.err != nil:
 		r.err = f.err
+	default:
+		r.query[httpwire.FenceParameter] = f.fences
 	}
 	return r
 }

@@ -93,6 +93,10 @@ func (r *request) invalidReply(c *Client, why any) error {
 
 // do sends a request and returns the header and the body of the reply. Errors are *outcome.Error.
 func (c *Client) do(ctx context.Context, r request) (http.Header, []byte, error) {
+	if r.err != nil { // c may be nil; see Fenced.client
+		return nil, nil, r.fail(r.err, outcome.NotDone)
+	}
+
 	leave, err := c.admit(ctx, &r)
 	if err != nil {
 		return nil, nil, err

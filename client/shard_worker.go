@@ -161,7 +161,7 @@ func (s *Shard) Token() uint64 { return s.token }
 // Fence implements [kv.Holder], for [Client.IfHeld] and [kv.IfHeld]. The fence holds until the
 // function has returned or the session has ended, so it suits a last write after Draining.
 func (s *Shard) Fence() (kind, name string, token, first uint64) {
-	if s == nil {
+	if s == nil || s.token == 0 {
 		return "", "", 0, 0
 	}
 	return queue.ShardFence(s.set, s.index, s.token).Fence()

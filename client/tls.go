@@ -23,7 +23,8 @@ const handshakeTimeout = 10 * time.Second
 var ErrTLS = errors.New("TLS has failed")
 
 // WithTLS makes the client use this configuration for TLS, and use TLS for addresses without a
-// scheme. It has no effect on unix sockets, and excludes [WithTransport].
+// scheme. It has no effect on unix sockets, and excludes [WithTransport]. Nil means no option, so it
+// does not turn TLS on.
 func WithTLS(config *tls.Config) Option {
 	return func(c *Client) { c.setup.tls = config.Clone() }
 }

@@ -117,7 +117,7 @@ func Add(ctx context.Context, node Node, schedule, function string, args any, op
 	return s, nil
 }
 
-// Option is an option of a job.
+// Option is an option of a job. Nil means no option.
 type Option func(*job)
 
 // Name names the job. By default the name consists of the function and a hash of the schedule and the arguments. Jobs of the
@@ -141,8 +141,11 @@ func Delay(d time.Duration) Option { return func(j *job) { j.delay = d } }
 // function has failed or was stopped. The function must tolerate repetitions.
 func AtLeastOnce() Option { return func(j *job) { j.atLeastOnce = true } }
 
-// Logger receives failed and missed calls as warnings and, from [AddFile], invalid lines. By default nothing is logged.
-func Logger(l *slog.Logger) Option { return func(j *job) { j.log = l } }
+// Logger receives failed and missed calls as warnings and, from [AddFile], invalid lines. By default, and
+// with nil, nothing is logged.
+func Logger(l *slog.Logger) Option {
+	return func(j *job) { j.log = cmp.Or(l, slog.New(slog.DiscardHandler)) }
+}
 
 // job is a scheduled call.
 type job struct {
@@ -185,7 +188,9 @@ func newJob(schedule, function string, args []byte, options []Option) (*job, err
 		timeLimit: defaultTimeLimit, catchUp: defaultCatchUp, log: slog.New(slog.DiscardHandler), now: time.Now,
 	}
 	for _, o := range options {
-		o(j)
+		if o != nil {
+			o(j)
+		}
 	}
 	if len(args) == 0 || string(args) == "null" {
 		j.args = []byte("{}")

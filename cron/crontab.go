@@ -89,7 +89,9 @@ type entry struct {
 func (c *crontab) logger() *slog.Logger {
 	j := job{log: slog.New(slog.DiscardHandler)}
 	for _, o := range c.options {
-		o(&j)
+		if o != nil {
+			o(&j)
+		}
 	}
 	return j.log
 }

@@ -128,5 +128,8 @@ type First struct {
 
 // Fence identifies the member for kv.IfHeld.
 func (f First) Fence() (kind, name string, token, first uint64) {
+	if f.member == nil || f.member.slot == nil {
+		return "", "", 0, 0
+	}
 	return "group", f.member.group.name, f.member.Token(), uint64(f.n)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
+	"github.com/kith-go/kith/internal/nilptr"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/retry"
 )
@@ -96,6 +97,9 @@ func checkExposed(ln net.Listener, local bool) error {
 func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listener) error {
 	all := append([]net.Listener{ln}, more...)
 	for _, ln := range all {
+		if nilptr.Clear(ln) == nil {
+			return errors.New("kith: serve: a listener is nil")
+		}
 		if err := checkExposed(ln, h.auth.local); err != nil {
 			return err
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// AddOption is an option of Add: a [Bound], a [Lifetime] or a [Condition].
+// AddOption is an option of Add: a [Bound], a [Lifetime] or a [Condition], or a pointer to one. Nil
+// and a nil pointer mean no option.
 type AddOption interface{ addOption() }
 
 func (Bound) addOption()     {}
@@ -77,8 +78,8 @@ func OpAdd(key string, delta int64, options ...AddOption) Op {
 // newAdd returns an operation with the bounds and lifetimes among the options, and the conditions.
 func newAdd(key string, delta int64, options []AddOption) (op Op, conditions []Condition) {
 	op.encoded = &statepb.Op{Kind: statepb.Op_ADD, Key: key, Delta: delta}
-	for _, o := range options {
-		switch o := o.(type) {
+	for _, option := range options {
+		switch o := resolveOption(option).(type) {
 		case Bound:
 			op.setBound(o)
 		case Lifetime:
@@ -86,8 +87,8 @@ func newAdd(key string, delta int64, options []AddOption) (op Op, conditions []C
 		case Condition:
 			conditions = append(conditions, o)
 		case nil:
-		default: // such as a pointer to one of these, which must not become no bound
-			op.err = fmt.Errorf("%w: an option of type %T", ErrInvalid, o)
+		default:
+			op.err = unknownOption(option)
 		}
 	}
 	return op, conditions

@@ -95,7 +95,7 @@ func TestAddErrors(t *testing.T) {
 	before := n.Cluster().Revision()
 
 	for key, option := range map[string]kv.AddOption{
-		"": nil, "largest": nil, "text": nil, "a": kv.TTL(0), "b": kv.Bound{}, "c": kv.Condition{}, "d": new(kv.AtMost(0)),
+		"": nil, "largest": nil, "text": nil, "a": kv.TTL(0), "b": kv.Bound{}, "c": kv.Condition{},
 	} {
 		_, err := s.Add(ctx, key, 1, option)
 		wantError(t, err, kv.ErrInvalid, outcome.NotDone, "add")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/kith-go/kith/internal/nilptr"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -55,12 +56,15 @@ type Holder interface {
 }
 
 // IfHeld holds if the lock is still held when the change is committed, so that a holder that was paused and has lost
-// it cannot write any more. For a member of a group it holds if the member leads.
+// it cannot write any more. For a member of a group it holds if the member leads. If h is nil, a nil pointer or a
+// zero value, the call that uses the condition fails with ErrInvalid.
 func IfHeld(h Holder) Condition {
-	if h == nil {
+	var kind, name string
+	var token, first uint64
+	if h == nil || nilptr.Call(h, func() { kind, name, token, first = h.Fence() }) != nil {
 		return Condition{}
 	}
-	kind, name, token, first := h.Fence()
+
 	c := &statepb.Condition{Test: statepb.Condition_SLOT_HOLDS, Name: name, Token: token, First: first}
 	switch kind {
 	case "lock":

@@ -18,10 +18,7 @@ import (
 // bound to its key or revision: a writer without the keyring can copy it to another key, or restore
 // an earlier one. Equal values are encrypted differently, so use [IfRevision] instead of [IfValue].
 func Encrypted[T any](keyring *Keyring, codec Codec[T]) Codec[T] {
-	if codec == nil {
-		codec = JSON[T]()
-	}
-	return encryptedCodec[T]{keyring, codec}
+	return encryptedCodec[T]{keyring, usableCodec(codec)}
 }
 
 type encryptedCodec[T any] struct {

@@ -23,7 +23,7 @@ type Page struct {
 	Revision Revision
 }
 
-// ListOption is an option of List and All.
+// ListOption is an option of List and All. Nil means no option.
 type ListOption func(*listing)
 
 type listing struct {
@@ -37,7 +37,9 @@ type listing struct {
 func newListing(prefix string, options []ListOption) (listing, error) {
 	l := listing{limit: math.MaxInt}
 	for _, o := range options {
-		o(&l)
+		if o != nil {
+			o(&l)
+		}
 	}
 	return l, cmp.Or(checkText("list", prefix, prefix), checkText("list", prefix, l.delimiter))
 }

@@ -142,6 +142,10 @@ type OpResult struct {
 // false, and [TxnResult.Failed] names it. Errors are ErrInvalid, ErrTooLarge, ErrQuota, a *BoundError
 // and those of all calls to the cluster.
 func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
+	if t == nil {
+		return TxnResult{}, notDone("commit", "", fmt.Errorf("%w: the transaction is nil", ErrInvalid))
+	}
+
 	r, err := s.commit(ctx, "commit", "", t)
 	if err != nil {
 		return TxnResult{}, err
@@ -178,7 +182,7 @@ func (s *Store) encode(ctx context.Context, t *Transaction) (*statepb.Command, e
 
 	for _, c := range t.conditions {
 		if c.encoded == nil {
-			return nil, fmt.Errorf("%w: empty condition", ErrInvalid)
+			return nil, fmt.Errorf("%w: empty condition: it is the zero value, or IfHeld got a nil or zero holder", ErrInvalid)
 		}
 		txn.Conditions = append(txn.Conditions, c.encoded)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+
+	"github.com/kith-go/kith/internal/nilptr"
 )
 
 // Codec encodes and decodes values of type T. It is safe for concurrent use and does not retain its
@@ -25,6 +27,32 @@ func (jsonCodec[T]) Encode(value T) ([]byte, error) { return json.Marshal(value)
 
 func (jsonCodec[T]) Decode(data []byte) (value T, err error) {
 	err = json.Unmarshal(data, &value)
+	return value, err
+}
+
+// usableCodec returns the codec for one that a program has passed. A nil pointer does not mean JSON,
+// which would store values in another format than the program wants.
+func usableCodec[T any](codec Codec[T]) Codec[T] {
+	if codec == nil {
+		return JSON[T]()
+	}
+	return checkedCodec[T]{codec}
+}
+
+// checkedCodec returns errors where a codec panics because it is a nil pointer.
+type checkedCodec[T any] struct{ codec Codec[T] }
+
+func (c checkedCodec[T]) Encode(value T) (data []byte, err error) {
+	if unusable := nilptr.Call(c.codec, func() { data, err = c.codec.Encode(value) }); unusable != nil {
+		err = fmt.Errorf("the codec is %w", unusable)
+	}
+	return data, err
+}
+
+func (c checkedCodec[T]) Decode(data []byte) (value T, err error) {
+	if unusable := nilptr.Call(c.codec, func() { value, err = c.codec.Decode(data) }); unusable != nil {
+		err = fmt.Errorf("the codec is %w", unusable)
+	}
 	return value, err
 }
 
@@ -59,10 +87,7 @@ type ItemChange[T any] struct {
 // Typed returns a view of the keys that begin with prefix, which may be empty, as values of type T. A nil
 // codec means JSON.
 func Typed[T any](s *Store, prefix string, codec Codec[T]) *View[T] {
-	if codec == nil {
-		codec = JSON[T]()
-	}
-	return &View[T]{store: s, prefix: prefix, codec: codec}
+	return &View[T]{store: s, prefix: prefix, codec: usableCodec(codec)}
 }
 
 // Get returns the key's item: see [Store.Get].

@@ -10,7 +10,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// SetOption is an option of Set: a [Condition] or a [Lifetime].
+// SetOption is an option of Set: a [Condition] or a [Lifetime], or a pointer to one. Nil and a nil
+// pointer mean no option.
 type SetOption interface{ setOption() }
 
 // Lifetime limits how long a key exists: see [TTL] and [Ephemeral]. A key with both is deleted at
@@ -40,16 +41,20 @@ func Ephemeral() Lifetime { return Lifetime{ephemeral: true} }
 // outcome is unknown may still take effect later.
 func (s *Store) Set(ctx context.Context, key string, value []byte, options ...SetOption) (Revision, error) {
 	var conditions []Condition
-	var lifetimes []Lifetime
-	for _, o := range options {
-		switch o := o.(type) {
+	op := OpSet(key, value)
+	for _, option := range options {
+		switch o := resolveOption(option).(type) {
 		case Condition:
 			conditions = append(conditions, o)
 		case Lifetime:
-			lifetimes = append(lifetimes, o)
+			op.setLifetime(o)
+		case nil:
+		default:
+			op.err = unknownOption(option)
 		}
 	}
-	r, err := s.change(ctx, "set", key, OpSet(key, value, lifetimes...), conditions)
+
+	r, err := s.change(ctx, "set", key, op, conditions)
 	return Revision(r.GetRevision()), err
 }
 

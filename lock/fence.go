@@ -21,8 +21,13 @@ func NewFence(highest uint64) *Fence {
 	return f
 }
 
-// Check returns a *StaleTokenError if token is 0 or lower than one that it has seen.
+// Check returns a *StaleTokenError if token is 0 or lower than one that it has seen. A nil Fence
+// refuses all tokens with ErrInvalid.
 func (f *Fence) Check(token uint64) error {
+	if f == nil {
+		return fmt.Errorf("%w: the fence is nil", ErrInvalid)
+	}
+
 	for {
 		highest := f.highest.Load()
 		if token < highest || token == 0 {
@@ -35,7 +40,12 @@ func (f *Fence) Check(token uint64) error {
 }
 
 // Highest returns the highest token that has passed, 0 if none has.
-func (f *Fence) Highest() uint64 { return f.highest.Load() }
+func (f *Fence) Highest() uint64 {
+	if f == nil {
+		return 0
+	}
+	return f.highest.Load()
+}
 
 // StaleTokenError is returned by [Fence.Check].
 type StaleTokenError struct {

@@ -35,5 +35,8 @@ func (h *Held) Release(ctx context.Context) error {
 
 // Fence identifies the lock for kv.IfHeld.
 func (h *Held) Fence() (kind, name string, token, first uint64) {
+	if h == nil || h.slot == nil {
+		return "", "", 0, 0
+	}
 	return "lock", h.name, h.slot.Token(), 0
 }

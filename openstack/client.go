@@ -31,7 +31,7 @@ func Login(ctx context.Context, opts Options) (*Client, error) {
 	}
 	c := &Client{}
 	transport := opts.Transport
-	if transport == nil {
+	if t, ok := transport.(*http.Transport); transport == nil || ok && t == nil {
 		c.base = http.DefaultTransport.(*http.Transport).Clone()
 		c.base.MaxIdleConnsPerHost = c.base.MaxIdleConns
 		c.base.TLSClientConfig = settings.tls

@@ -309,6 +309,14 @@ func TestManyCallers(t *testing.T) {
 	})
 }
 
+func TestNilPointerAsTransport(t *testing.T) {
+	cloud := cloudtest.New()
+	cloud.Serve(t)
+	opts := options(cloud)
+	opts.Transport = (*http.Transport)(nil)
+	must(t, login(t, opts).CreateContainer(t.Context(), "c", nil))
+}
+
 func testManyCallers(t *testing.T, cloud *cloudtest.Cloud) {
 	const callers, calls = 200, 50
 	cloud.Lifetime = time.Second

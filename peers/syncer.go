@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/nilptr"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 )
@@ -149,7 +150,7 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 	if cfg.FallbackDir != "" {
 		s.copies = append(s.copies, filepath.Join(cfg.FallbackDir, fileName))
 	}
-	if s.paths = cfg.Paths; s.paths != nil {
+	if s.paths = nilptr.Clear(cfg.Paths); s.paths != nil {
 		s.copies = s.paths.Paths(nil)
 	}
 	s.turn <- struct{}{}

@@ -81,6 +81,9 @@ func (s *Shard) Token() uint64 { return s.slot.Token() }
 
 // Fence identifies the shard for kv.IfHeld.
 func (s *Shard) Fence() (kind, name string, token, first uint64) {
+	if s == nil || s.slot == nil {
+		return "", "", 0, 0
+	}
 	return "lock", s.lock, s.slot.Token(), 0
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/net/httpstream"
 )
 
-// HandleOption changes how a handler is called.
+// HandleOption changes how a handler is called. Nil means no option.
 type HandleOption func(*handleOptions)
 
 type handleOptions struct {
@@ -138,6 +138,8 @@ func (s *services) add(v *service) error {
 		err = fmt.Errorf("%w: the prefix kith. is reserved", ErrSubject)
 	case v.concurrency < 1 || v.queue < 0:
 		err = fmt.Errorf("kith: invalid concurrency %d or queue %d", v.concurrency, v.queue)
+	case v.shards != nil && (v.shards.Index == nil || v.shards.Admit == nil):
+		err = errors.New("kith: ForShards needs Index and Admit")
 	case s.closed:
 		err = ErrClosed
 	case s.bySubject[v.subject] != nil:
@@ -197,7 +199,9 @@ func newService(m *Messenger, subject string, h Handler, stream StreamHandler, o
 	s := &service{m: m, subject: subject, handler: h, stream: stream,
 		handleOptions: handleOptions{concurrency: defaultConcurrency, queue: defaultQueue, priority: defaultPriority}}
 	for _, opt := range opts {
-		opt(&s.handleOptions)
+		if opt != nil {
+			opt(&s.handleOptions)
+		}
 	}
 
 	lanes := 1

@@ -43,7 +43,7 @@ type Caller func(ctx context.Context, peer string, request Message) (reply Messa
 // returns the error of the call at once.
 type CallerMiddleware func(next Caller) Caller
 
-// CallOption changes one call.
+// CallOption changes one call. Nil means no option.
 type CallOption func(*callOptions)
 
 type callOptions struct {
@@ -69,7 +69,8 @@ func WithHeader(h Header) CallOption { return func(o *callOptions) { o.header = 
 // First ends RequestAll after n replies without an error, and cancels the other requests.
 func First(n int) CallOption { return func(o *callOptions) { o.first = n } }
 
-// To makes RequestAll ask these peers instead of all.
+// To makes RequestAll ask these peers instead of all. A nil slice means no option, so all are asked;
+// with an empty slice that is not nil, none is.
 func To(peers ...string) CallOption { return func(o *callOptions) { o.to = peers } }
 
 // Idempotent makes Call ask the next node, too, if the first one may have run the request without replying.
@@ -90,7 +91,9 @@ func applyOptions(opts []CallOption) (o callOptions) {
 	if len(opts) > 0 {
 		all := new(callOptions)
 		for _, opt := range opts {
-			opt(all)
+			if opt != nil {
+				opt(all)
+			}
 		}
 		o = *all
 	}

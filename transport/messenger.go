@@ -32,7 +32,8 @@ type Config struct {
 	Disabled error
 	// Limits bound the work in progress.
 	Limits Limits
-	// Handlers wrap every handler, and Callers every request; the first is the outermost.
+	// Handlers wrap every handler, and Callers every request; the first is the outermost. Nil elements
+	// are skipped.
 	Handlers []Middleware
 	Callers  []CallerMiddleware
 	// Outermost, if not nil, wraps Handlers, except for calls by key. It is for the node itself.
@@ -186,6 +187,9 @@ func newMessenger(c Config) (*Messenger, error) {
 	if c.Limits, err = c.Limits.withDefaults(); err != nil {
 		return nil, err
 	}
+
+	c.Handlers = slices.DeleteFunc(slices.Clone(c.Handlers), func(m Middleware) bool { return m == nil })
+	c.Callers = slices.DeleteFunc(slices.Clone(c.Callers), func(m CallerMiddleware) bool { return m == nil })
 	m := &Messenger{
 		config:  c,
 		self:    Identity{c.Name, cmp.Or(c.Incarnation, uint64(time.Now().UnixNano()))},

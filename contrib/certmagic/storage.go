@@ -61,7 +61,7 @@ type file struct {
 	Content  []byte    `json:"content"`
 }
 
-// Option is an option of [New].
+// Option is an option of [New]. Nil means no option.
 type Option func(*Storage)
 
 // Prefix replaces [DefaultPrefix], so that programs in one cluster keep separate certificates. It
@@ -79,7 +79,9 @@ func New(node *kith.Node, keyring *kv.Keyring, options ...Option) (*Storage, err
 		holds:  make(map[string]*hold),
 	}
 	for _, option := range options {
-		option(s)
+		if option != nil {
+			option(s)
+		}
 	}
 
 	if node == nil {

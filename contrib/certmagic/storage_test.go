@@ -200,6 +200,13 @@ func TestNewRejects(t *testing.T) {
 	}
 }
 
+func TestNilOption(t *testing.T) {
+	s, err := kithcertmagic.New(new(kith.Node), keyring(t, secret(1)), nil, kithcertmagic.Prefix("a/"))
+	if err != nil || s.String() != "kith:a/" {
+		t.Errorf("got %v, %v", s, err)
+	}
+}
+
 // A replica that is cut off must not report a file as missing.
 func TestWithoutMajority(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *kithtest.Cluster, alpha, _ *kithcertmagic.Storage) {

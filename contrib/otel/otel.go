@@ -10,6 +10,7 @@
 package kithotel
 
 import (
+	"reflect"
 	"slices"
 
 	"go.opentelemetry.io/otel"
@@ -24,7 +25,7 @@ import (
 // ScopeName is the instrumentation scope of the spans.
 const ScopeName = "github.com/kith-go/kith/contrib/otel"
 
-// Option is an option of [Instrument].
+// Option is an option of [Instrument]. Nil means no option.
 type Option func(*options)
 
 type options struct {
@@ -35,14 +36,24 @@ type options struct {
 // WithTracerProvider creates the spans with this provider. The default, also for nil, is the global
 // one, which the program may set later.
 func WithTracerProvider(provider trace.TracerProvider) Option {
-	return func(o *options) { o.provider = provider }
+	return func(o *options) { o.provider = clearNil(provider) }
 }
 
 // WithPropagator sends the headers of this propagator. The default, also for nil, is the global
 // one, and W3C baggage while the program has set none. The W3C trace context is sent in any case,
 // because nodes without tracing and kith's HTTP API pass it on.
 func WithPropagator(propagator propagation.TextMapPropagator) Option {
-	return func(o *options) { o.propagator = propagator }
+	return func(o *options) { o.propagator = clearNil(propagator) }
+}
+
+// clearNil returns nil for an interface value that holds a nil pointer, such as the provider of a
+// program in which tracing is off. It keeps a pointer to a type without fields, which works.
+func clearNil[T any](value T) T {
+	if v := reflect.ValueOf(value); v.Kind() == reflect.Pointer && v.IsNil() && v.Type().Elem().Size() > 0 {
+		var none T
+		return none
+	}
+	return value
 }
 
 // Instrument adds tracing to the configuration of a node. Call it once, after you have set
@@ -51,7 +62,9 @@ func WithPropagator(propagator propagation.TextMapPropagator) Option {
 func Instrument(config *kith.Config, opts ...Option) {
 	var o options
 	for _, opt := range opts {
-		opt(&o)
+		if opt != nil {
+			opt(&o)
+		}
 	}
 
 	if o.provider == nil {

@@ -338,6 +338,7 @@ func TestPropagators(t *testing.T) {
 		headers, user string
 	}{
 		{"default", nil, nil, "baggage traceparent", "ann"},
+		{"nil pointer", (*marker)(nil), nil, "baggage traceparent", "ann"},
 		{"global", nil, marker("global"), "global traceparent", ""},
 		{"option", marker("option"), marker("global"), "option traceparent", ""},
 	} {
@@ -362,6 +363,14 @@ func TestPropagators(t *testing.T) {
 				c.wantTree("client f", "  server f")
 			})
 		})
+	}
+}
+
+func TestNilOptions(t *testing.T) {
+	var config kith.Config
+	kithotel.Instrument(&config, nil, kithotel.WithTracerProvider((*sdktrace.TracerProvider)(nil)))
+	if m := config.Messages; len(m.Handlers) != 1 || len(m.Callers) != 1 {
+		t.Errorf("the middleware is %v and %v", m.Handlers, m.Callers)
 	}
 }
 

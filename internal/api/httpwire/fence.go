@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kith-go/kith/internal/nilptr"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
@@ -81,11 +82,12 @@ func parseFence(text string) (none queue.Fence, _ error) {
 
 // FormatFence returns the text that [ParseFence] reads. It fails if h identifies no holder.
 func FormatFence(h kv.Holder) (string, error) {
-	if h == nil {
+	var kind, name string
+	var token, first uint64
+	if h == nil || nilptr.Call(h, func() { kind, name, token, first = h.Fence() }) != nil {
 		return "", errors.New("fence: the holder is nil")
 	}
 
-	kind, name, token, first := h.Fence()
 	switch {
 	case token == 0:
 		return "", errors.New("fence: the holder has no token")
