@@ -30,14 +30,18 @@ func withCarriedForm(r *http.Request) *http.Request {
 	}
 	r = new(*r)
 
-	switch form := r.MultipartForm; {
-	case !isSpent(r):
-		r.Form, r.PostForm, r.MultipartForm = nil, nil, nil // the handler parses it again
+	content := contentOf(r)
+	if content == parsable {
+		r.Form, r.PostForm, r.MultipartForm = nil, nil, nil
 		return r
-	case form != nil && len(form.File) > 0:
-		r.MultipartForm, r.Body = nil, lostBody{}
-	default:
-		r.Body = http.NoBody
+	}
+
+	rest := io.ReadCloser(http.NoBody)
+	if form := r.MultipartForm; form != nil && len(form.File) > 0 {
+		r.MultipartForm, rest = nil, lostBody{}
+	}
+	if content == spent {
+		r.Body = rest
 	}
 
 	if r.Form = withCurrentQuery(r); sizeOf(r.Form) > maxFormSize {
@@ -46,12 +50,48 @@ func withCarriedForm(r *http.Request) *http.Request {
 	return r
 }
 
-// isSpent reports whether the parsed form has content that the body no longer has.
-func isSpent(r *http.Request) bool {
-	if form := r.MultipartForm; form != nil { // its reader may have left the last bytes
-		return len(form.Value)+len(form.File) > 0 && !bytes.Contains(peek(r), []byte("--"+boundaryOf(r)))
+// bodyContent is what a body has after middleware has parsed a form.
+type bodyContent int
+
+const (
+	parsable bodyContent = iota // all that the handler needs to parse the request by itself
+	spent                       // nothing
+	replaced                    // something else than the multipart form
+)
+
+// contentOf looks at the body of r, which it may wrap.
+func contentOf(r *http.Request) bodyContent {
+	switch form := r.MultipartForm; {
+	case form != nil && len(form.Value)+len(form.File) > 0:
+		return contentAfterMultipart(r)
+	case form == nil && len(r.PostForm) > 0:
+		if start, _ := peek(r); len(start) == 0 {
+			return spent
+		}
 	}
-	return len(r.PostForm) > 0 && len(peek(r)) == 0
+	return parsable
+}
+
+func contentAfterMultipart(r *http.Request) bodyContent {
+	if r.Body == nil || isServersOwn(r.Body) { // at most an epilogue is left
+		return spent
+	}
+
+	// An empty body may be a wrapper of the client's, unless the request shows that middleware has set it.
+	kind, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	boundary := parameters["boundary"]
+	_, isFile := r.Body.(multipart.File)
+	isSet := isFile || r.Body == http.NoBody || r.ContentLength == 0 || boundary == ""
+
+	switch start, err := peek(r); {
+	case len(start) == 0 && !isSet && (err == io.EOF || errors.Is(err, http.ErrBodyReadAfterClose)):
+		return spent
+	case r.Form == nil,
+		len(start) > 0 && kind == "application/x-www-form-urlencoded",
+		boundary != "" && bytes.Contains(start, []byte("--"+boundary)):
+		return parsable
+	}
+	return replaced
 }
 
 // withCurrentQuery returns r.Form with the parameters that middleware has set in the URL, or removed
@@ -78,9 +118,11 @@ func withCurrentQuery(r *http.Request) url.Values {
 // withFormInBody undoes withCarriedForm, for a frameRequest that cannot carry the form.
 func withFormInBody(r *http.Request) *http.Request {
 	r = new(*r)
-	if r.MultipartForm != nil {
+	switch {
+	case r.Body != http.NoBody: // middleware has set it, or files are lost
+	case r.MultipartForm != nil:
 		r.Body = lostBody{}
-	} else if r.Body == http.NoBody {
+	default:
 		text := r.PostForm.Encode()
 		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
 	}
@@ -98,16 +140,11 @@ func sizeOf(form url.Values) (size int) {
 	return size
 }
 
-func boundaryOf(r *http.Request) string {
-	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	return parameters["boundary"]
-}
-
-// peek returns the beginning of a body that middleware has parsed and then restored. It replaces
+// peek returns the beginning of a body, and the error after it if the body is short. It replaces
 // r.Body by one that still has those bytes.
-func peek(r *http.Request) []byte {
+func peek(r *http.Request) ([]byte, error) {
 	if r.Body == nil {
-		return nil
+		return nil, io.EOF
 	}
 
 	buffered := bufio.NewReader(r.Body)
@@ -115,8 +152,7 @@ func peek(r *http.Request) []byte {
 		io.Reader
 		io.Closer
 	}{buffered, r.Body}
-	start, _ := buffered.Peek(buffered.Size())
-	return start
+	return buffered.Peek(buffered.Size())
 }
 
 type lostBody struct{}

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/iotest"
 )
 
 func TestFormParsedOutside(t *testing.T) {
@@ -78,6 +79,71 @@ func TestFormParsedOutside(t *testing.T) {
 					t.Errorf("row %d at %s: got %q, want %q", i, name, w.Body, c.want)
 				}
 			}
+		}
+	})
+}
+
+// TestBodySetOutside: middleware parses a multipart form, and passes another body on.
+func TestBodySetOutside(t *testing.T) {
+	upload := func(name, file string) string {
+		text := "--XX\r\nContent-Disposition: form-data; name=name\r\n\r\n" + name + "\r\n"
+		if file != "none" {
+			text += "--XX\r\nContent-Disposition: form-data; name=file; filename=f\r\n\r\n" + file + "\r\n"
+		}
+		return text + "--XX--\r\n"
+	}
+	set := func(kind, text string) func(*http.Request) {
+		return func(r *http.Request) {
+			if r.Body = io.NopCloser(strings.NewReader(text)); kind != "" {
+				r.Header.Set("Content-Type", kind)
+			}
+		}
+	}
+	passFile := func(r *http.Request) { r.Body, _, _ = r.FormFile("file") }
+	forget := func(r *http.Request) { r.Form, r.PostForm = nil, nil; set("text/plain", "new")(r) }
+	failing := func(r *http.Request) { r.Body = io.NopCloser(iotest.ErrReader(io.ErrUnexpectedEOF)) }
+	wrap := func(r *http.Request) { r.Body = io.NopCloser(r.Body) }
+
+	withSite(t, false, func(t *testing.T, s *site) {
+		var adapt func(*http.Request)
+		s.outer = func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				r.PostFormValue("token")
+				adapt(r)
+				next.ServeHTTP(w, r)
+			})
+		}
+		s.serveAllWays(func(w http.ResponseWriter, r *http.Request) {
+			body, err := io.ReadAll(r.Body)
+			if fmt.Fprintf(w, "%q %v", body, err); r.URL.Path == "/values" {
+				fmt.Fprintf(w, " name=%s q=%s", r.FormValue("name"), r.FormValue("q"))
+			}
+		})
+
+		for _, c := range []struct {
+			adapt            func(*http.Request)
+			path, body, want string
+		}{
+			{set("application/json", "{}"), "/values", upload("ann", "none"), `"{}" <nil> name=ann q=1`},
+			{set("application/json", "{}"), "/values", upload("ann", "text"), `"{}" <nil> name=ann q=1`},
+			{set("application/json", "{}"), "/", upload(strings.Repeat("a", 5<<20), "none"), `"{}" <nil>`},
+			{set("application/x-www-form-urlencoded", "name=ann"), "/", upload("ann", "text"), `"name=ann" <nil>`},
+			{set("text/plain", "a -- b"), "/values", upload("ann", "text"), `"a -- b" <nil> name=ann q=1`},
+			{set("text/plain", ""), "/values", upload("ann", "text"), `"" <nil> name=ann q=1`},
+			{set("", "same type"), "/values", upload("ann", "text"), `"same type" <nil> name=ann q=1`},
+			{passFile, "/values", upload("ann", "text"), `"text" <nil> name=ann q=1`},
+			{passFile, "/", upload("ann", " \n"), `" \n" <nil>`},
+			{passFile, "/", upload("ann", ""), `"" <nil>`},
+			{func(r *http.Request) { r.Body = http.NoBody }, "/values", upload("ann", "text"), `"" <nil> name=ann q=1`},
+			{func(r *http.Request) { set("", "")(r); r.ContentLength = 0 }, "/", upload("ann", "text"), `"" <nil>`},
+			{forget, "/values", upload("ann", "none"), `"new" <nil> name= q=1`},
+			{failing, "/", upload("ann", "none"), `"" unexpected EOF`},
+			{wrap, "/values", upload("ann", "none"), `"" <nil> name=ann q=1`},
+		} {
+			adapt = c.adapt
+			s.compare("200 "+c.want, func(node string) string {
+				return describe(s.client.Post(s.url(node, c.path+"?q=1"), "multipart/form-data; boundary=XX", strings.NewReader(c.body)))
+			})
 		}
 	})
 }
