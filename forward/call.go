@@ -59,8 +59,7 @@ func (c *call) run(w http.ResponseWriter, fields *http.Request) duty.Outcome {
 		return c.fail(w, fields, http.StatusServiceUnavailable, duty.NotDone, context.Cause(s.calls))
 	}
 
-	c.writer = writer{ResponseWriter: w, call: c}
-	encoding := w.Header()["Content-Encoding"] // of outer middleware
+	c.writer = writer{ResponseWriter: w, call: c, encoding: w.Header()["Content-Encoding"]}
 	panicked := c.callHandler(fields.WithContext(&c.ctx))
 	over := s.calls.Err() != nil
 
@@ -77,10 +76,10 @@ func (c *call) run(w http.ResponseWriter, fields *http.Request) duty.Outcome {
 			return duty.Cut
 		}
 	case panicked != nil:
-		w.Header()["Content-Encoding"] = encoding
+		w.Header()["Content-Encoding"] = c.writer.encoding
 		return c.fail(w, fields, http.StatusInternalServerError, duty.Unknown, errors.New("the handler has panicked"))
 	case over || c.interrupted.Load() != nil: // silence would become status 200
-		w.Header()["Content-Encoding"] = encoding
+		w.Header()["Content-Encoding"] = c.writer.encoding
 		return c.fail(w, fields, http.StatusGatewayTimeout, duty.Unknown, cmp.Or(context.Cause(s.calls), ErrMoved))
 	}
 	return duty.Answered

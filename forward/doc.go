@@ -23,8 +23,11 @@
 //	508  not-done  a handler has passed its request to a [Handler] again
 //	499  either    the client has left; this is for the log of outer middleware
 //
-// If the reply has begun by then, it is broken off, so that no client takes a part for the whole. That
-// also works behind middleware that recovers panics, if its http.ResponseWriter has an Unwrap method.
+// A handler whose context a move or a loss has ended gives 504 unless it writes a plain body, or another
+// status than 200: routers and compressors also write a 200 for a handler that has given up.
+//
+// If the reply has begun before a failure, it is broken off, so that no client takes a part for the whole.
+// That also works behind middleware that recovers panics, if its http.ResponseWriter has an Unwrap method.
 //
 // # What a handler sees
 //
@@ -35,6 +38,7 @@
 //
 // If outer middleware has read a form from the body, the handler gets its values. It does not get the files of a
 // multipart form, or one with more than 4 MiB of values: then a read of the body fails, and says why.
+// If that middleware sets another body, the handler gets it.
 //
 // # Design
 //

@@ -15,8 +15,10 @@ import (
 type writer struct {
 	http.ResponseWriter
 	call     *call
-	late     bool // the reply began after the server had ended its calls
-	switches bool // the handler has written the head of an upgrade
+	encoding []string // Content-Encoding, as outer middleware has set it
+	withheld []byte   // the beginning of a compressed body; see mayHaveGivenUp
+	late     bool     // the reply began after the server had ended its calls
+	switches bool     // the handler has written the head of an upgrade
 }
 
 // Unwrap is for http.ResponseController.
@@ -43,8 +45,8 @@ func (w *writer) WriteHeader(status int) {
 	if !isValidStatus(status) {
 		panic(fmt.Sprint("invalid WriteHeader code ", status)) // as package http does
 	}
-	if c := w.call; status == http.StatusOK && !c.begun.Load() && c.endless.Load() && c.interrupted.Load() != nil {
-		return // gin writes it for a handler that has given up in silence; any other write implies it
+	if w.mayHaveGivenUp() && (status == http.StatusOK || len(w.withheld) > 0) {
+		return // a body implies status 200
 	}
 	if isInformational(status) || w.begin() == nil {
 		w.switches = status == http.StatusSwitchingProtocols && len(w.Header()["Upgrade"]) > 0
@@ -53,6 +55,14 @@ func (w *writer) WriteHeader(status int) {
 }
 
 func (w *writer) Write(p []byte) (int, error) {
+	switch {
+	case !w.mayHaveGivenUp():
+	case len(p) == 0:
+		return 0, nil
+	case len(w.withheld) > 0 || w.isCompressed():
+		return w.writeCompressed(p)
+	}
+
 	if err := w.begin(); err != nil {
 		return 0, err
 	}
@@ -74,6 +84,9 @@ func (w *writer) ReadFrom(r io.Reader) (int64, error) {
 func (w *writer) Flush() { _ = w.FlushError() }
 
 func (w *writer) FlushError() error {
+	if w.mayHaveGivenUp() {
+		return nil
+	}
 	if err := w.begin(); err != nil {
 		return err
 	}

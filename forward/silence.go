@@ -1,0 +1,64 @@
+package forward
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"io"
+	"slices"
+)
+
+// This file keeps the silence of a handler from becoming a success.
+
+// maxEmptySize is more than a compressor writes for an empty body.
+const maxEmptySize = 128
+
+// mayHaveGivenUp reports whether a move or a loss has ended the context before the reply has begun, and
+// the call can still write. Many handlers then return without a reply, which their router or compressor
+// completes with status 200. So only another status or a body begins the reply. Otherwise run answers 504.
+func (w *writer) mayHaveGivenUp() bool {
+	c := w.call
+	return !c.begun.Load() && !c.cut.Load() && (c.interrupted.Load() != nil || c.server.calls.Err() != nil)
+}
+
+// isCompressed reports whether the handler or inner middleware has chosen an encoding for the body.
+func (w *writer) isCompressed() bool {
+	encoding := w.Header()["Content-Encoding"]
+	return len(encoding) > 0 && encoding[0] != "" && encoding[0] != "identity" && !slices.Equal(encoding, w.encoding)
+}
+
+// writeCompressed is Write for a compressor whose handler may have given up. The compressor may still
+// hold half a reply, so the body is refused. Only an endless request is meant to answer when its context
+// ends: its reply begins once the body has content.
+func (w *writer) writeCompressed(p []byte) (int, error) {
+	n := min(len(p), maxEmptySize-len(w.withheld))
+	if w.withheld = append(w.withheld, p[:n]...); !w.call.endless.Load() {
+		return 0, context.Cause(w.call.server.calls)
+	}
+	if !hasContent(w.withheld) {
+		return n, nil
+	}
+
+	if err := w.begin(); err != nil {
+		return 0, err
+	}
+	if _, err := w.ResponseWriter.Write(w.withheld); err != nil {
+		return 0, err
+	}
+	rest, err := w.ResponseWriter.Write(p[n:])
+	return n + rest, err
+}
+
+// hasContent looks at the beginning of a compressed body. Of other encodings than gzip, it knows only the size.
+func hasContent(start []byte) bool {
+	if len(start) >= maxEmptySize {
+		return true
+	}
+
+	r, err := gzip.NewReader(bytes.NewReader(start))
+	if err != nil {
+		return false
+	}
+	n, _ := io.CopyN(io.Discard, r, 1)
+	return n > 0
+}
