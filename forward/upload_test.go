@@ -112,3 +112,20 @@ func TestPlainBodyIsReadAhead(t *testing.T) {
 		}
 	})
 }
+
+// TestHTTP2BodyIsReadAhead: the server's own body is known by the name of its type.
+func TestHTTP2BodyIsReadAhead(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.useHTTP2()
+		s.outer = func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				next.ServeHTTP(w, r)
+				rest, _ := io.ReadAll(r.Body)
+				fmt.Fprintf(w, "%s, unread: %q", r.Proto, rest)
+			})
+		}
+		s.listen("charlie")
+		s.serve("alpha", func(http.ResponseWriter, *http.Request) { time.Sleep(time.Second) })
+		s.expect("charlie", "/", `200 HTTP/2.0, unread: ""`)
+	})
+}

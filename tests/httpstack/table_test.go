@@ -88,18 +88,6 @@ var differences = []struct {
 		want:  observations{client: `^400 .*middleware outside of forward.Handler`, middleware: `^400$`},
 	},
 	{
-		// gin or a compressor inside completes an empty reply for a handler that gives up silently. kith cannot
-		// tell that from an answer.
-		tests: `/(slow_reply|work_after_read_deadline|form|multipart_form|form_with_file)/(gin|gzip)/.*/inside/.*/drain_ends` +
-			`|/long_poll/gzip/.*/inside/.*/moves`,
-		want: observations{client: `^200 .* "" .*whole|` + unknown},
-	},
-	{
-		// For a gRPC client, that empty reply is an error without a code.
-		tests: `/grpc_unary/gin/.*/inside/.*/drain_ends`,
-		want:  observations{client: `Unknown|Unavailable|Internal`},
-	},
-	{
 		// When the context ends during RecvMsg, grpc-go sends its own status instead of the handler's.
 		tests: `/grpc_stream/.*/moves`,
 		want:  observations{client: `^\[one\] .*(Canceled|Unavailable|Internal)`},
