@@ -23,11 +23,16 @@
 //	508  not-done  a handler has passed its request to a [Handler] again
 //	499  either    the client has left; this is for the log of outer middleware
 //
-// A handler whose context a move or a loss has ended gives 504 unless it writes a plain body, or another
-// status than 200: routers and compressors also write a 200 for a handler that has given up.
+// Routers and compressors write a 200 for a handler that has given up. So if a move or a loss ends the
+// context before the reply begins, an empty or compressed 200 becomes 504. Only an [Endless] request can
+// still answer with a compressed body.
 //
 // If the reply has begun before a failure, it is broken off, so that no client takes a part for the whole.
 // That also works behind middleware that recovers panics, if its http.ResponseWriter has an Unwrap method.
+//
+// If requests find no leader or owner that serves them for 30 s, or for twice the session's TTL if that is
+// longer, the node logs a warning each minute, and its status has the notice forward-unserved. That ends
+// when a node serves, or a minute after the last request.
 //
 // # What a handler sees
 //

@@ -85,6 +85,15 @@ func (n *localNode) admit(ctx context.Context, id duty.ID, client deadlines) *ca
 	return nil
 }
 
+// serves reports whether this node would admit a request for the duty.
+func (n *localNode) serves(id duty.ID) bool {
+	n.mu.RLock()
+	servers := n.servers[id]
+	n.mu.RUnlock()
+
+	return slices.ContainsFunc(servers, (*server).isOpen)
+}
+
 // refusal says why this node has not admitted a request.
 func (n *localNode) refusal(id duty.ID) error {
 	if n.host.IsStopping() || n.drains.has(id) {

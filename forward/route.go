@@ -69,9 +69,10 @@ func (a *attempts) run() error {
 	defer a.endHop()
 
 	err := a.try()
-	if set := a.front.set; err != nil && set != nil {
-		if _, mistake := set.Owner(""); errors.Is(mistake, shard.ErrCount) || errors.Is(mistake, shard.ErrInvalid) {
-			return bareCause(mistake)
+	if err != nil {
+		if mistake := a.front.mistake(); mistake != nil {
+			a.noteVacancy()
+			return mistake
 		}
 	}
 
@@ -80,6 +81,20 @@ func (a *attempts) run() error {
 	}
 	return err
 }
+
+// mistake returns why the set of h cannot be used, or nil.
+func (h *Handler) mistake() error {
+	if h.set == nil {
+		return nil
+	}
+	if _, err := h.set.Owner(""); errors.Is(err, shard.ErrCount) || errors.Is(err, shard.ErrInvalid) {
+		return bareCause(err)
+	}
+	return nil
+}
+
+// noteVacancy has the node's monitor report the duty if it stays without a server.
+func (a *attempts) noteVacancy() { a.node.host.Vacancies.Record(a.id, (*prober)(a.front)) }
 
 func mayRetry(err error) bool {
 	return err != nil && transport.CodeOf(err) != codeFull && !errors.Is(err, kith.ErrNoMessages)
@@ -94,6 +109,9 @@ func (a *attempts) retry() error {
 		err := a.try()
 		if !errors.Is(err, errNoHandler) {
 			hadHandler = time.Now()
+		}
+		if isVacant(err) {
+			a.noteVacancy()
 		}
 		a.wait.note(transport.CodeOf(err) == codeDraining || errors.Is(err, httpstream.ErrStopping))
 		left := time.Until(a.wait.deadline)

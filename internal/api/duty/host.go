@@ -24,8 +24,9 @@ type Host struct {
 	Log     *slog.Logger
 
 	// Package forward records these, for the metrics and the health of the node.
-	Requests Requests
-	Misses   Misses
+	Requests  Requests
+	Misses    Misses
+	Vacancies Vacancies
 
 	stopping  context.Context
 	beginStop context.CancelFunc

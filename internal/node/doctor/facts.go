@@ -30,7 +30,7 @@ func (m *Monitor) facts() *health.Node {
 	f.Log, f.DNS, f.Problems = m.Log(), m.DNS(), m.Problems.Report()
 	f.Load, f.LastingDelay = m.load.get(), m.delay.lasting(m.Late.Delay())
 	f.Stragglers, f.Join = m.Stragglers.Overdue(), m.Raft.JoinWarnings()
-	f.UnreachableHolders = m.forwarding.unreachable()
+	f.UnreachableHolders, f.Vacancies = m.forwarding.unreachable(), m.vacancies.lasting()
 	f.RemovalWitness = m.Raft.RemovalWitness()
 	f.Unmet = m.Conditions.failures()
 	if jobs := m.jobs.Load(); jobs != nil {

@@ -84,6 +84,7 @@ type Monitor struct {
 	syncs       syncWatch
 	stuckWrites stuckWrites
 	forwarding  forwardWatch
+	vacancies   vacancyWatch
 	load        loadWatch
 	delay       delayWatch
 	confirmed   atomic.Pointer[time.Time]    // when the node was last found ready; nil before
@@ -107,6 +108,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		m.delay.update(time.Now(), m.Late.Delay(), uint64(raft.Syncs))
 		m.watchSyncs(ctx, &raft, &watching)
 		m.watchForwarding(ctx, raft.Leader != "", &watching)
+		m.watchVacancies(ctx, raft.Leader != "", &watching)
 		m.stuckWrites.update(&raft, func(name string) Port { return m.tryLeader(ctx, &raft, name) })
 		m.Conditions.recheck(ctx)
 	}

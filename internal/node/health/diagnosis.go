@@ -62,6 +62,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.failover(n)
 	d.takeovers(n)
 	d.unreachableHolders(n)
+	d.vacancies(n)
 	d.members()
 	if n.Consensus.State == "leader" { // only the leader knows which members work
 		d.zones()

@@ -45,6 +45,7 @@ type Node struct {
 	Hosts         map[string]netip.Addr // the IP addresses of the voters, by name, as far as gossip knows them
 
 	UnreachableHolders []UnreachableHolder
+	Vacancies          []Vacancy
 
 	Join           []string // sentences about the addresses to join
 	RemovalWitness string   // a member that the node's state does not know, and that refuses it as removed

@@ -1,11 +1,20 @@
 package health
 
-import "github.com/kith-go/kith/internal/phrase"
+import (
+	"fmt"
+
+	"github.com/kith-go/kith/internal/phrase"
+)
 
 var (
 	// The node cannot forward HTTP requests to a leader or owner that runs.
 	forwardUnreachable = kind{"forward-unreachable", problem, aboutNodes, unhealthy}
+	// For 30 s, no leader or owner has served the HTTP requests that the node forwards.
+	forwardUnserved = kind{"forward-unserved", notice, aboutNodes, 0}
 )
+
+// maxVacancies keeps the status small when a program has a group for each tenant.
+const maxVacancies = 10
 
 // UnreachableHolder is a node that has kept duties for longer than a takeover takes, without answering
 // on its message port.
@@ -25,5 +34,49 @@ func (d *diagnosis) unreachableHolders(n *Node) {
 		} else {
 			f.remedy("; allow TCP to its message port, %s, or stop that node so that another one takes over", h.Addr)
 		}
+	}
+}
+
+// Vacancy is a group or set whose HTTP requests have found no server for longer than a takeover takes.
+type Vacancy struct {
+	Name    string
+	IsSet   bool
+	Shard   int    // one of those without a server
+	Holder  string // of the group or that shard; "" if there is none
+	Mistake string // the error of a set that the node has declared wrongly
+}
+
+// String returns the text of the finding.
+func (v Vacancy) String() string { return v.finding().Text }
+
+func (v Vacancy) finding() Finding {
+	what, part, role, call := "group", "the group", "leader", "Lead"
+	if v.IsSet {
+		what, part, role, call = "set", fmt.Sprint("shard ", v.Shard), "owner", "Run"
+	}
+	because := func(cause string) Finding {
+		return forwardUnserved.finding(v.Name, fmt.Sprintf("HTTP requests for %s %q are not served: %s", what, v.Name, cause))
+	}
+
+	var f Finding
+	switch {
+	case v.Mistake != "":
+		f = because(v.Mistake)
+		f.remedy("; correct the set that the program passes to forward.Owner")
+	case v.Holder == "":
+		f = because(part + " has no " + role)
+		f.remedy("; check that the replicas call %s with this name, and that it has not returned an error", call)
+	default:
+		f = because(fmt.Sprintf("%s is the %s of %s, and does not call Serve", v.Holder, role, part))
+		f.remedy("; check whether its function in %s still loads, keeps failing, or is from a version without forwarding", call)
+	}
+	return f
+}
+
+// vacancies adds the groups and sets whose requests no node serves. These are notices, because a failing
+// status would block the deploy that repairs the program.
+func (d *diagnosis) vacancies(n *Node) {
+	for _, v := range n.Vacancies[:min(len(n.Vacancies), maxVacancies)] {
+		d.notices = append(d.notices, v.finding())
 	}
 }
