@@ -63,6 +63,12 @@ export async function call(path, { signal, timeout = 15_000, ...options } = {}) 
 	return text && JSON.parse(text);
 }
 
+/** metrics returns the metrics of the agent's node, in the text format of Prometheus. */
+export async function metrics(signal) {
+	const reply = await send("metrics", { signal: AbortSignal.any([AbortSignal.timeout(15_000), signal]) }, "text/plain");
+	return reply.text();
+}
+
 /** duration returns how long the agent took for the last request for a path, without the time that the request waited in the browser. */
 export function duration(path) {
 	const last = performance.getEntriesByName(new URL(path, root).href).at(-1);

@@ -125,6 +125,14 @@ export function span(ms) {
 
 const units = (large, unit, small, part) => `${large} ${unit}${small ? ` ${small} ${part}` : ""}`;
 
+/** size returns a number of bytes in its largest unit. */
+export function size(bytes) {
+	const names = ["B", "KiB", "MiB", "GiB", "TiB"];
+	const power = Math.max(names.findLastIndex((_, i) => bytes >= 1024 ** i), 0);
+	const n = bytes / 1024 ** power;
+	return `${n < 10 ? Math.round(n * 10) / 10 : Math.round(n)} ${names[power]}`;
+}
+
 /**
  * table returns a table. A column is a heading, or a heading with attributes for its cells. Each row is a list of cells; the first one is
  * the heading of the row.

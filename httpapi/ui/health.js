@@ -1,6 +1,6 @@
 // The first screen: whether the cluster is healthy, and if not, which node is sick, why, and what to do.
 import { address } from "./api.js";
-import { clock, count, el, list, mentions, name, prose, span, time, wide, wideNumeric } from "./dom.js";
+import { clock, count, el, list, mentions, name, prose, size, span, time, wide, wideNumeric } from "./dom.js";
 
 const symbols = { ok: "✓", notice: "i", warning: "!", problem: "✕", old: "?" };
 
@@ -123,13 +123,26 @@ export function health({ status, nodes, events, diagnosis, examining, lost, upda
 		el("p", { class: "facts" },
 			leader && el("span", {}, "Leader: ", el("strong", {}, name(leader)), election && [" since ", time(election.time), ` (${span(Date.now() - new Date(election.time))})`]),
 			el("span", {}, count(voters, "voter")),
-			observers > 0 && el("span", {}, count(observers, "observer"))),
+			observers > 0 && el("span", {}, count(observers, "observer")),
+			quotas(status, diagnosis)),
 		el("details", { id: "checks" },
 			el("summary", {}, diagnosis ? `Examined at ${clock(diagnosis.time)}` : "Examining the nodes, their connections, disks and clocks …"),
 			el("ul", {}, checked.map(({ about, text }) => el("li", {}, mark("ok", el("strong", {}, about), ": ", prose(text))))),
 			el("button", { type: "button", onclick: () => examine(), disabled: examining }, examining ? "Examining …" : "Examine again"),
 			nodes.length > small && [" ", el("button", { type: "button", onclick: () => examine(true), disabled: examining }, "Examine every node")]),
 	];
+}
+
+/** quotas returns how much of their quotas the keys and the locks took at the last examination. */
+function quotas(status, diagnosis) {
+	const known = (diagnosis?.checkups ?? []).filter((checkup) => checkup.state_limit);
+	const checkup = known.find((each) => each.status.name === status.name) ?? known[0];
+	if (!checkup) {
+		return [];
+	}
+	const { consensus, state_limit: keyLimit, lock_limit: lockLimit, lock_bytes: locks = 0, event_bytes: events = 0 } = checkup;
+	const use = (what, used, limit) => el("span", {}, `${what}: ${size(used)} of ${size(limit)} (${Math.floor(100 * used / limit)} %)`);
+	return [use("Keys", Math.max(consensus.state_bytes - locks, 0), keyLimit), lockLimit > 0 && use("Locks and shards", locks - events, lockLimit)];
 }
 
 /**

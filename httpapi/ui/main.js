@@ -1,13 +1,14 @@
 // The status page: what it asks the agent, when, and where it shows the replies.
 import { APIError, address, call, duration, events, takeToken, useToken } from "./api.js";
 import { clock, el, name, show } from "./dom.js";
+import { forwarding } from "./forwarding.js";
 import { health, isOld, mark, nodeTable, oldNotice, verdict } from "./health.js";
 import { latency, observe, record } from "./latency.js";
 import { groups, locks, transfer } from "./locks.js";
 import { functions, keys, scheduled, timeline } from "./sections.js";
 import { shards } from "./shards.js";
 
-const sections = { timeline, locks, groups, shards, keys, functions, scheduled, latency };
+const sections = { timeline, locks, groups, shards, keys, functions, forwarding, scheduled, latency };
 
 const interval = 5_000; // of the requests that the agent answers alone
 const examineEvery = { ok: 60_000, otherwise: 15_000 }; // all nodes try all ports of each other
