@@ -58,7 +58,8 @@ func (c Content) BaseDir(fs disk.FS) string {
 func Inspect(fs disk.FS, dir string) Content { return list(fs, dir).content() }
 
 // Find returns the restores for a node in root and up to two levels below, root first. It skips
-// directories that were set aside with the suffix ".old". It blocks for the disk.
+// directories that were set aside with the suffix ".old", and the snapshots of a file server.
+// It blocks for the disk.
 func Find(fs disk.FS, root, name string) []Content { return list(fs, root).find(name, 2) }
 
 // listing is a directory and the names in it.
@@ -93,7 +94,7 @@ func (l listing) find(node string, depth int) (found []Content) {
 			continue
 		}
 		staged := name == newDir && (c.Kind == Unfinished || c.Kind == Abandoned)
-		if !staged && !strings.HasSuffix(name, ".old") {
+		if !staged && !strings.HasSuffix(name, ".old") && !isOfVolume(name) {
 			found = append(found, l.child(name).find(node, depth-1)...)
 		}
 	}

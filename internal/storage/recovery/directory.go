@@ -70,7 +70,8 @@ func lock(path string) (io.Closer, error) {
 var ErrHasState = errors.New("it has the state of a node")
 
 // CreateDirectory locks a directory for a new node, which is created if necessary and must be
-// empty, except for an unfinished restore. The error matches [ErrHasState] if a node has used it.
+// empty, except for an unfinished restore and for what the file system adds, such as .snapshot.
+// The error matches [ErrHasState] if a node has used it.
 // d.State is that of the backup.
 func (b *Backup) CreateDirectory(path, name string) (*Directory, error) {
 	return b.directory(path, name, false)
@@ -101,7 +102,7 @@ func CheckDirectory(path string, replace bool) error {
 // checkContent returns an error unless a restore may write to a directory.
 func checkContent(path string, replace bool) error {
 	names, err := disk.System{}.List(path)
-	names = slices.DeleteFunc(names, func(n string) bool { return n == lockFile || n == "lost+found" })
+	names = slices.DeleteFunc(names, func(n string) bool { return n == lockFile || isOfVolume(n) })
 	hadIdentity := slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, identityFile) })
 
 	switch {
