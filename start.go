@@ -202,6 +202,8 @@ func (n *Node) identity() locate.Identity {
 		Advertise: n.cfg.Advertise,
 		Hostname:  n.host.Name,
 		Addresses: n.host.Addresses,
+
+		AddressesErr: n.host.AddressesErr,
 	}
 }
 

@@ -97,7 +97,7 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 			ErrNoKey, e.Self.ControlEndpoint(), create)
 	}
 	if cfg.Bind.IsValid() { // the node answers at no other one
-		e.cfg.Host.Addresses = []netip.Addr{cfg.Bind}
+		e.cfg.Host.Addresses, e.cfg.Host.AddressesErr = []netip.Addr{cfg.Bind}, nil
 	}
 	if e.Advertise, err = e.resolve(ctx, list); err != nil {
 		return nil, err
@@ -175,6 +175,8 @@ func likelyAddress(addresses []netip.Addr) netip.Addr {
 // warn logs addresses that only work for this node, or only for the others.
 func (e *Endpoint) warn(list *peers.Peers) {
 	switch remote := slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() }); {
+	case e.cfg.Host.AddressesErr != nil && remote && e.cfg.JoinHost() == "":
+		e.cfg.Log.Warn("cannot check or follow this node's address", "name", e.Self.Name, "addr", e.Advertise, "error", e.cfg.Host.AddressesErr)
 	case e.Advertise.IsLoopback() && remote && len(list.Peers) > 1:
 		e.cfg.Log.Warn("this node's address is on loopback, where the peers on other hosts cannot reach it; give it an ip_address",
 			"name", e.Self.Name, "host", e.Self.Host(), "resolves_to", e.Advertise)

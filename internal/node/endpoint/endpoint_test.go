@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/kith-go/kith/internal/node/endpoint"
@@ -64,6 +65,20 @@ func TestFind(t *testing.T) {
 		cfg.Insecure = false
 		if _, err := endpoint.Find(t.Context(), cfg, list, ""); !errors.Is(err, endpoint.ErrNoKey) {
 			t.Errorf("without a key: %v", err)
+		}
+	})
+}
+
+func TestUnknownAddressesAreNotBlamedOnNAT(t *testing.T) {
+	withNetwork(t, func(t *testing.T, network *memnet.Network) {
+		var log strings.Builder
+		cfg, list := machine(network, 2), listAt(1, 2, 3)
+		cfg.Self, cfg.Log = list.Peers[1], slog.New(slog.NewTextHandler(&log, nil))
+		cfg.Host.Simulated, cfg.Host.Addresses, cfg.Host.AddressesErr = false, nil, errors.New("no netlink sockets")
+
+		_, err := endpoint.Find(t.Context(), cfg, list, "")
+		if text := log.String(); err != nil || !strings.Contains(text, "no netlink sockets") || strings.Contains(text, "NAT") {
+			t.Errorf("the error is %v, and the log has: %s", err, text)
 		}
 	})
 }

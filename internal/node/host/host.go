@@ -4,15 +4,18 @@ package host
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/boottime"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -29,6 +32,8 @@ type Host struct {
 	Now func() time.Time
 	// Addresses are this machine's IP addresses at the start, empty if the system does not report them.
 	Addresses []netip.Addr
+	// AddressesErr is why the system does not report them, with the remedy. It is nil if it does.
+	AddressesErr error
 	// Engine creates the engine that carries messages between nodes.
 	Engine func(zmtp.Config) transport.Engine
 	// SyncClient fetches the peers list from a server; nil means the default of package peers.
@@ -52,23 +57,28 @@ type Host struct {
 // Real returns the operating system, for a node that opens its sockets with network.
 func Real(network link.Network) Host {
 	h := Host{Name: systemName(), FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now, Engine: newEngine}
-	h.Addresses = h.PresentAddresses(network)
+	h.Addresses, h.AddressesErr = h.addresses(network)
 	return h
 }
 
 // PresentAddresses returns the IP addresses that the machine has now, none if the system does not
 // report them. The caller must not change them.
 func (h Host) PresentAddresses(network link.Network) []netip.Addr {
+	addresses, _ := h.addresses(network)
+	return addresses
+}
+
+func (h Host) addresses(network link.Network) ([]netip.Addr, error) {
 	if wrapper, ok := network.(*link.Resolving); ok {
 		network = wrapper.Network
 	}
 
 	// The documentation of kith.Network describes this optional method.
 	if virtual, ok := network.(interface{ Addr() netip.Addr }); ok {
-		return []netip.Addr{virtual.Addr()}
+		return []netip.Addr{virtual.Addr()}, nil
 	}
 	if h.Simulated {
-		return h.Addresses
+		return h.Addresses, nil
 	}
 	return systemAddresses()
 }
@@ -96,12 +106,26 @@ func systemName() string {
 	return name
 }
 
-func systemAddresses() (addresses []netip.Addr) {
-	interfaces, _ := net.InterfaceAddrs()
+func systemAddresses() (addresses []netip.Addr, _ error) {
+	interfaces, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, addressesError(err, runtime.GOOS)
+	}
+
 	for _, a := range interfaces {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
 			addresses = append(addresses, prefix.Addr().Unmap())
 		}
 	}
-	return addresses
+	return addresses, nil
+}
+
+// addressesError explains why a system does not list its addresses. A sandbox chooses the error of a
+// call that it refuses, so any but a shortage of sockets may come from one.
+func addressesError(err error, system string) error {
+	if system != "linux" || sockerr.Exhausted(err) {
+		return fmt.Errorf("cannot list the addresses of this machine: %w", err)
+	}
+	return fmt.Errorf("cannot list the addresses of this machine: %w; allow netlink sockets "+
+		"(systemd: add AF_NETLINK to RestrictAddressFamilies=)", err)
 }

@@ -97,6 +97,9 @@ func (id Identity) unlisted(d *Decision) error {
 	switch found, by := id.matches(list); {
 	case len(found) > 1:
 		return fmt.Errorf("%w %d peers have %s; %s: %s", ErrNoMatchingPeer, len(found), by, remedy, describe(found))
+	case !id.isNamed() && id.AddressesErr != nil:
+		return fmt.Errorf("%w no peer has this host's name, and kith %w, or %s: %s",
+			ErrNoMatchingPeer, id.AddressesErr, remedy, describe(list.Peers))
 	case id.awaitsAddress():
 		return fmt.Errorf("%w no peer has this host's name or one of its addresses, and it has only loopback or link-local addresses; "+
 			"start the node when the network is up (systemd: Wants= and After=network-online.target), or %s: %s",

@@ -1,6 +1,7 @@
 package locate
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -18,6 +19,17 @@ func TestUnlistedNodeIsToldWhereToAddIt(t *testing.T) {
 			if err := (Facts{Settings: Settings{Identity: id}}).chooseEntry(&d); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%+v: %v, want %q", id, err, want)
 			}
+		}
+	}
+}
+
+func TestUnknownAddressesAreNotBlamedOnTheNetwork(t *testing.T) {
+	cause := errors.New("no netlink sockets")
+	for _, id := range []Identity{{AddressesErr: cause}, {AddressesErr: cause, Advertise: "10.9.0.9"}} {
+		d := Decision{List: parseList("1:6000")}
+		err := Facts{Settings: Settings{Identity: id}}.chooseEntry(&d)
+		if !errors.Is(err, ErrNoMatchingPeer) || !errors.Is(err, cause) || strings.Contains(err.Error(), "network is up") {
+			t.Errorf("%+v: %v", id, err)
 		}
 	}
 }

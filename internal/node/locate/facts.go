@@ -51,6 +51,8 @@ type Identity struct {
 	// Hostname and Addresses are those of the machine.
 	Hostname  string
 	Addresses []netip.Addr
+	// AddressesErr is why Addresses is unknown, nil if it is known.
+	AddressesErr error
 }
 
 // Facts are all that [Decide] knows. Copies share their maps and slices, which never change.
