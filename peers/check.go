@@ -226,6 +226,9 @@ func (c *checker) claimPort(p *Peer, port uint16, what, key string, fault func(k
 	if what == "control port" && p.ControlPort == 0 {
 		hint = "set control_port"
 	}
+	if what == first.what && !p.IsLoopback() {
+		hint += "; if they are different machines, as behind a NAT, give each its own address instead"
+	}
 	fault(key, fmt.Sprintf("the %s %d is also the %s of %q at %s", what, port, first.what, first.peer.Name, p.Host()), hint)
 	return false
 }

@@ -132,6 +132,7 @@ func TestValidateCollisions(t *testing.T) {
 		{"name", other(func(p *Peer) { p.Name = "alpha" }), "name: peer 1 of the list has the same"},
 		{"pid", other(func(p *Peer) { p.PID = 1 }), `pid: 1 is also the pid of "alpha"`},
 		{"message ports", other(func(p *Peer) { p.Port, p.ControlPort = 4000, 1 }), `port: the message port 4000 is also the message port of "alpha" at 10.0.0.1: give one`},
+		{"one endpoint", other(func(p *Peer) { p.Port = 4000 }), "as behind a NAT, give each its own address"},
 		{"control ports", other(func(p *Peer) { p.ControlPort = 5000 }), `control_port: the control port 5000 is also the control port of "alpha"`},
 		{"message and control", other(func(p *Peer) { p.Port = 5000 }), `port: the message port 5000 is also the control port of "alpha"`},
 		{"control and message", other(func(p *Peer) { p.Port = 3000 }), `port: the control port 4000 is also the message port of "alpha" at 10.0.0.1: set control_port`},
@@ -146,7 +147,7 @@ func TestValidateCollisions(t *testing.T) {
 		{PID: 1, Name: "a", IPAddr: "127.0.0.1", Port: 4000},
 		{PID: 2, Name: "b", Hostname: "LOCALHOST", Port: 4000},
 	}}
-	if err := local.Validate(); err == nil || !strings.Contains(err.Error(), "message port of \"a\"") {
+	if err := local.Validate(); err == nil || !strings.Contains(err.Error(), "message port of \"a\"") || strings.Contains(err.Error(), "NAT") {
 		t.Errorf("localhost and 127.0.0.1: %v", err)
 	}
 	if err := new(Peers).Validate(); err == nil || !strings.Contains(err.Error(), "the list is empty") {
