@@ -113,7 +113,7 @@ func (s *Store) commit(ctx context.Context, what, name string, t *Transaction) (
 		return nil, notDone(what, name, &BoundError{Key: c.GetKey(), Value: c.GetValue(), TTL: millis(c.GetTtlMs()), Bound: c.GetBound()})
 	}
 	if r.Code != statepb.Result_OK && r.Code != statepb.Result_CONDITION_FAILED {
-		return nil, replica.Refused(what, name, r)
+		return nil, s.withCounterHint(replica.Refused(what, name, r), t)
 	}
 	return r, nil
 }

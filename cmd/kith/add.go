@@ -30,7 +30,7 @@ func (a *app) addCommand() *cobra.Command {
 		GroupID: groupKeys,
 		Short:   "add to a counter",
 		Long: `Adds DELTA, or 1, to the decimal number in a key, and prints the sum. A key that does not
-exist counts as 0. A negative DELTA follows "--".
+exist counts as 0. DELTA may be negative.
 
 After code 7 a bound or a condition has refused the change. After code 9 it is unknown
 whether DELTA was added, so a second attempt may count twice.
@@ -40,7 +40,7 @@ All nodes must run 0.10.0 or later, and cannot return to 0.9.0 afterwards.
 ` + fenceHelp,
 		Example: `  kith add builds
   kith add mails/$USER --ttl 1h --at-most 100
-  kith add stock --at-least 0 -- -3`,
+  kith add stock -3 --at-least 0`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 

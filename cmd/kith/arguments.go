@@ -2,6 +2,9 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,13 +16,18 @@ import (
 // kith accepts flags more freely than cobra does; "kith help flags" has the rules.
 
 // normalise returns args as cobra expects them: with two dashes before long flags, and with "--" before the
-// program that "kith lock", "kith run" or "kith serve" is to start.
+// program that "kith lock", "kith run" or "kith serve" is to start. A value that is a negative number
+// moves behind the flags and a "--".
 func normalise(root *cobra.Command, args []string) []string {
-	var normal, words []string
+	var normal, words, negative []string
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		if arg == "--" {
-			return append(normal, args[i:]...)
+			return slices.Concat(normal, []string{"--"}, negative, args[i+1:])
+		}
+		if valueFollows(words) && negativeNumber.MatchString(arg) {
+			words, negative = append(words, arg), append(negative, arg)
+			continue
 		}
 		if len(arg) < 2 || arg[0] != '-' {
 			if programFollows(words) {
@@ -41,7 +49,22 @@ func normalise(root *cobra.Command, args []string) []string {
 			normal = append(normal, args[i])
 		}
 	}
+	if len(negative) > 0 {
+		normal = append(append(normal, "--"), negative...)
+	}
 	return normal
+}
+
+// negativeNumber matches the beginning of a negative number. No flag begins that way.
+var negativeNumber = regexp.MustCompile(`^-\.?[0-9]`)
+
+// valueFollows reports whether the next word of a command line is a value, a delta or a body, which
+// is then the last argument. In place of a name, as in "kith ls -1", a number is more likely meant as a flag.
+func valueFollows(words []string) bool {
+	if len(words) == 4 {
+		return words[0] == "shards" && words[1] == "call"
+	}
+	return len(words) == 2 && slices.Contains([]string{"add", "set", "call", "publish"}, words[0])
 }
 
 // programFollows reports whether the next word of a command line is a program to start.
@@ -70,7 +93,14 @@ func flagsFirst(cmd *cobra.Command) {
 }
 
 // flagError words the error about a flag for users.
-func flagError(_ *cobra.Command, err error) error { return flagvalue.Explain(err) }
+func flagError(_ *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		if arg := "-" + unknown.GetSpecifiedShortnames(); negativeNumber.MatchString(arg) {
+			return fmt.Errorf(`%s is not a flag: if it is an argument, put "--" before it`, arg)
+		}
+	}
+	return flagvalue.Explain(err)
+}
 
 // kindArgs accepts "lock NAME" and "group NAME".
 func kindArgs(_ *cobra.Command, args []string) error {

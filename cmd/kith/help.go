@@ -46,7 +46,8 @@ func flagsTopic() *cobra.Command {
   * Long flags take one dash or two: -json is --json.
   * Values follow as -api host:port or -api=host:port.
   * Flags may stand anywhere: "kith -json nodes" is "kith nodes --json".
-  * "--" ends the flags; what follows are arguments.
+  * "--" ends the flags; what follows are arguments. A negative number needs none if it is
+    a VALUE, a DELTA or a BODY.
   * Everything after the name of a command that "lock", "run" or "serve" starts belongs to
     that command.
   * "-" as a file name is standard input, or standard output for --output.

@@ -111,7 +111,7 @@ begins with a dash follows "--".
   kith set app/config --if-rev 17 < config.yaml
   kith set duty $HOSTNAME --if-absent --ttl 30s
   kith lock migration kith set --if-held schema 17
-  kith set offset -- -5`,
+  kith set offset -5`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	f := cmd.Flags()
