@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 const (
@@ -51,8 +52,11 @@ func Find() (string, error) {
 	paths := SearchPaths()
 	path, err := firstExisting(paths, os.Stat)
 	if errors.Is(err, fs.ErrNotExist) && os.Getenv(envPath) != "" {
-		return "", &noFileError{fmt.Sprintf("peers: $%s names %s, which does not exist: create it, or unset $%s",
-			envPath, redact.Value(paths[0]), envPath)}
+		remedy := "create it, or unset $" + envPath
+		if textfile.IsQuoted(paths[0]) {
+			remedy = textfile.ErrQuoted.Error()
+		}
+		return "", &noFileError{fmt.Sprintf("peers: $%s names %s, which does not exist: %s", envPath, redact.Value(paths[0]), remedy)}
 	}
 	return path, err
 }

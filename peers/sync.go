@@ -21,6 +21,9 @@ func Sync() (*Peers, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := parseURL(url); err != nil {
+		return nil, fmt.Errorf("peers: could not synchronize peers: $PEERS_SYNC_URL: %w", err)
+	}
 	return SyncFrom(url, key)
 }
 
@@ -127,6 +130,8 @@ func withKeySource(err error, apikey, source string) error {
 	case !ok || source == "" || e.outside != "":
 	case apikey == "":
 		return fmt.Errorf("%w (if the server needs an API key, set %s)", err, source)
+	case e.code/100 == 4 && textfile.IsQuoted(apikey):
+		return fmt.Errorf("%w; check %s: %w", err, source, textfile.ErrQuoted)
 	case e.code == http.StatusUnauthorized || e.code == http.StatusForbidden:
 		return fmt.Errorf("%w (check the URL and %s)", err, source)
 	}

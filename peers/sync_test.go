@@ -162,6 +162,16 @@ func TestSyncEnv(t *testing.T) {
 	}
 }
 
+func TestSyncNamesVariableOfBadURL(t *testing.T) {
+	t.Setenv("PEERS_SYNC_APIKEY", "k")
+	for url, cause := range map[string]string{`"http://a"`: "in quotes", "a/peers.json": "must begin with"} {
+		t.Setenv("PEERS_SYNC_URL", url)
+		if _, err := Sync(); !strings.Contains(errorText(err), "$PEERS_SYNC_URL") || !strings.Contains(errorText(err), cause) {
+			t.Errorf("%s: %v", url, err)
+		}
+	}
+}
+
 func TestSyncGzip(t *testing.T) {
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {

@@ -62,7 +62,7 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 	}
 	fetched, err := fetchList(ctx, address, apiKey, sf.force)
 	if err != nil {
-		return fmt.Errorf("%s: %w", serverName(address), err)
+		return fmt.Errorf("%s: %w", cmp.Or(serverName(address), sf.urlSource()), err)
 	}
 	if sf.output == "-" {
 		return a.printJSON(fetched, "  ")
@@ -113,12 +113,20 @@ func sameServer(a, b string) bool {
 	return errU == nil && errV == nil && u.Scheme == v.Scheme && strings.EqualFold(u.Host, v.Host)
 }
 
-// serverName returns a URL without its user and query. It shows nothing of text that is not the URL
+// urlSource names the setting that has the URL.
+func (sf syncFlags) urlSource() string {
+	if sf.url != "" {
+		return "--url"
+	}
+	return "$PEERS_SYNC_URL"
+}
+
+// serverName returns a URL without its user and query. It returns "" for text that is not the URL
 // of a server, which may be the API key.
 func serverName(address string) string {
 	u, err := redact.ParseURL(address)
 	if err != nil || u.Host == "" {
-		return "the server"
+		return ""
 	}
 
 	u.User, u.RawQuery, u.Fragment = nil, "", ""

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // A password with an unescaped special character spills into the host, path or query of a URL.
@@ -78,6 +80,8 @@ func parseTarget(text string) (*target, error) {
 func splitURL(text string) (*url.URL, url.Values, error) {
 	scheme, rest, _ := strings.Cut(text, ":")
 	switch scheme = strings.ToLower(scheme); {
+	case textfile.IsQuoted(text):
+		return nil, nil, textfile.ErrQuoted
 	case strings.HasPrefix(scheme, "redis") && strings.HasSuffix(scheme, "cluster"):
 		return nil, nil, errors.New("it names a cluster; " + noCluster)
 	case strings.HasSuffix(scheme, "sentinel"):

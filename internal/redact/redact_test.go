@@ -48,6 +48,9 @@ func TestParseURLQuotesNothing(t *testing.T) {
 		"http://host/hunter2%zz":    "invalid escape",
 		"http://:hunter2@host\n":    "white space",
 		"“http://:hunter2@host”":    "typographic quote",
+		`"http://:hunter2@host"`:    "in quotes",
+		"'http://:hunter2@host'":    "in quotes",
+		`""`:                        "in quotes",
 		"10.0.0.1:6379,pwd=hunter2": "scheme",
 	} {
 		_, err := redact.ParseURL(text)

@@ -46,6 +46,10 @@ func URL(text string) string {
 func ParseURL(text string) (*url.URL, error) {
 	const escape = "in a user name or password, percent-encode characters such as / ? # @ % and space"
 
+	if textfile.IsQuoted(text) {
+		return nil, textfile.ErrQuoted
+	}
+
 	u, err := url.Parse(text)
 	if err == nil {
 		// In "redis://:/abc@host" the parser takes the password for a path.

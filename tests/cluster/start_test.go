@@ -260,3 +260,28 @@ func TestWaitForPeersLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestStartNamesVariableInQuotes(t *testing.T) {
+	for variable, value := range map[string]string{
+		"PEERS_SYNC_URL": `"http://localhost/peers.json"`,
+		"PEERS_PATH":     "'/missing/peers.json'",
+		"KITH_KEY_FILE":  `"/missing/cluster.key"`,
+	} {
+		t.Run(variable, func(t *testing.T) {
+			isolatedEnv(t)
+			t.Setenv(variable, value)
+			cfg := kith.Config{Name: "alpha"}
+			if variable == "KITH_KEY_FILE" {
+				cfg.Peers = loopbackPeers(t, "alpha")
+			}
+
+			node, err := kith.Start(t.Context(), cfg)
+			if err == nil {
+				node.Close()
+			}
+			if err == nil || !strings.Contains(err.Error(), "$"+variable) || !strings.Contains(err.Error(), "in quotes") {
+				t.Errorf("the error is %v", err)
+			}
+		})
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // DefaultAddr is where an agent serves the API by default.
@@ -20,6 +21,9 @@ func ParseBase(base string) (string, error) {
 	}
 	if redact.HasKey(base) {
 		return "", errors.New("it contains a cluster key")
+	}
+	if textfile.IsQuoted(base) {
+		return "", textfile.ErrQuoted
 	}
 	if !strings.Contains(base, "://") {
 		if host, port, err := net.SplitHostPort(base); err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // CheckPath returns an error if there is no file at path and path may be a secret that was given in
@@ -15,6 +16,9 @@ import (
 func CheckPath(path string) error {
 	_, err := os.Lstat(path)
 	missing, ok := errors.AsType[*fs.PathError](err)
+	if ok && textfile.IsQuoted(path) {
+		return fmt.Errorf("%w; %w", missing.Err, textfile.ErrQuoted)
+	}
 	if !ok || redact.SecretPath(path) == path {
 		return nil
 	}

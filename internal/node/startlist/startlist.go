@@ -138,8 +138,8 @@ func (cfg Config) newSyncer(facts locate.Facts, self *endpoint.Config) (*peers.S
 		Client:       cfg.Client,
 		Logger:       self.Log,
 	})
-	if err != nil {
-		return nil, fmt.Errorf("kith: %w", err)
+	if err != nil { // only the URL can be wrong
+		return nil, fmt.Errorf("kith: $PEERS_SYNC_URL: %w", err)
 	}
 	s.SetMembers(cfg.Members)
 	return s, nil
