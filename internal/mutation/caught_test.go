@@ -102,6 +102,10 @@ var detections = []struct {
 	{TakeBackWithoutName, "./tests/impatient", "^TestEachMoment$/^client$", nil},
 	{TakeBackOnce, "./tests/impatient", "^TestEachMoment$/^proxy$", nil},
 	{KeepBudgets, "./tests/impatient", "^TestEachMoment$/^HTTP$", nil},
+	{RateLimitTrustsCopy, "./ratelimit", "^TestExactUnderFaults$", nil},
+	{RateLimitTrustsExpired, "./ratelimit", "^TestCutOffNodeRefusesUntilWindowEnds$", nil},
+	{RateLimitKeepsDamaged, "./ratelimit", "^TestNoClientIsRefusedForEver$", nil},
+	{RateLimitKeepsProbe, "./ratelimit", "^TestNoClientIsRefusedForEver$", []string{"-seeds", "10", "-test.failfast"}},
 }
 
 // TestEachBugIsCaught builds the listed tests with the deliberate bugs, and runs each with its bug.
