@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -192,7 +194,7 @@ func TestDamagedCounts(t *testing.T) {
 	}
 
 	inVirtualTime(t, func(s *site) {
-		// The leader has the damage in its copy at once. A follower with a slow link learns of it from its write.
+		// alpha writes the damage, and so has it in its copy. A slow follower learns of it from its own write.
 		follower := s.Nodes()[2].Name()
 		if follower == s.leader().Name() {
 			follower = "bravo"
@@ -222,6 +224,40 @@ func TestDamagedCounts(t *testing.T) {
 					}
 				}
 			}
+		}
+	})
+}
+
+// A replica that repairs a count late must not delete the window that another one has begun.
+func TestConcurrentRepairsStayExact(t *testing.T) {
+	inVirtualTime(t, func(s *site) {
+		limit := ratelimit.Limit{Calls: 3, Per: time.Hour}
+		s.AddObserver("olga")
+		s.awaitReady()
+		s.SetSchedulingDelay("charlie", 20*time.Millisecond)
+
+		s.allows(s.limiter("olga", limit), "ann", 2)
+		_, err := s.store().Set(s.t.Context(), s.keys("ratelimit/hits/")[0].Key, []byte("junk"))
+		s.check(err)
+		time.Sleep(settling)
+
+		var allowed atomic.Int64
+		var calls sync.WaitGroup
+		for _, node := range s.Nodes() {
+			l := s.limiter(node.Name(), limit)
+			for range limit.Calls {
+				calls.Go(func() {
+					if r, err := l.Allow(s.t.Context(), "ann"); err != nil {
+						s.t.Error(err)
+					} else if r.Allowed {
+						allowed.Add(1)
+					}
+				})
+			}
+		}
+		calls.Wait()
+		if allowed.Load() != int64(limit.Calls) {
+			s.t.Errorf("%d calls were allowed, want %d", allowed.Load(), limit.Calls)
 		}
 	})
 }
