@@ -19,7 +19,11 @@ func TestNormalise(t *testing.T) {
 		"set k --ttl -json":               "set k --ttl -json", // a value
 		"keygen -o -json":                 "keygen -o -json",
 		"keygen -o -":                     "keygen -o -",
-		"set k -5":                        "set k -5",
+		"set k -5":                        "set k -- -5",
+		"call f -.5 --json":               "call f --json -- -.5",
+		"shards call s k -5":              "shards call s k -- -5",
+		"add n --at-least -5":             "add n --at-least -5",
+		"rm -5":                           "rm -5",
 		"get -h":                          "get -h",
 		"get -help":                       "get --help",
 		"get ---json":                     "get ---json",
