@@ -31,6 +31,7 @@ func TestExternalHTTP2BodyIsReadAhead(t *testing.T) {
 
 	server := httptest.NewUnstartedServer(entry)
 	server.EnableHTTP2 = true
+	//lint:ignore SA1019 programs still use this server
 	if err := xhttp2.ConfigureServer(server.Config, &xhttp2.Server{MaxUploadBufferPerStream: window}); err != nil {
 		t.Fatal(err)
 	}
