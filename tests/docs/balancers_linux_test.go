@@ -97,12 +97,14 @@ func TestPortOutlastsReadiness(t *testing.T) {
 }
 
 // TestBalancers restarts each replica of the guides' program behind the real balancers, as configured
-// in the manual. Every request must succeed, and run once.
+// in the manual. Every request must succeed, and run once. Then haproxy must serve from a replica
+// without a majority.
 func TestBalancers(t *testing.T) {
 	long.Costly(t)
 	port, healthPort := fmt.Sprint(ports.Reserve(t)), fmt.Sprint(ports.Reserve(t))
 	local := strings.NewReplacer("10.0.0.", "127.0.0.", "8080", port, "2034", healthPort)
-	fronts := map[string]string{"haproxy": startHAProxy(t, local), "nginx": startNginx(t, local)}
+	haproxy, haproxyAddr := startHAProxy(t, local)
+	fronts := map[string]string{"haproxy": haproxyAddr, "nginx": startNginx(t, local)}
 	rejoin := time.Duration(findInt(t, readFile(t, root+"/"+balancersPage), `give the balancer (\d+) s`)) * time.Second
 
 	executable, shared := shopProgram(t).confined().build(t), t.TempDir()
@@ -134,6 +136,7 @@ func TestBalancers(t *testing.T) {
 	defer stopOrders()
 	for name, front := range fronts {
 		awaitOK(t, front+"/hello/ann")
+		checkUpload(t, front)
 		checkWebSocket(t, front)
 		checkHangUp(t, front, printed)
 		for range 4 {
@@ -166,21 +169,30 @@ func TestBalancers(t *testing.T) {
 
 	stopOrders()
 	clients.Wait()
-	for _, r := range replicas[len(machines):] {
-		r.Kill() // completes its output
+
+	running := replicas[len(machines):]
+	const noneReady = "backend 'ready' has no server available"
+	before := strings.Count(haproxy.Stderr.String(), noneReady)
+	running[0].Kill() // which also completes its output
+	running[1].Kill()
+	wait.Until(t, "haproxy finds no replica ready", func() bool { return strings.Count(haproxy.Stderr.String(), noneReady) > before })
+	// All routes of this program need a leader, so the survivor can only say that it has none.
+	if code, body := get(t, "http://"+haproxyAddr+"/hello/ann", ""); !strings.HasPrefix(body, "kith: forward") {
+		t.Errorf("the reply is not from the survivor: %d %s", code, body)
 	}
+	running[2].Kill()
+
 	if ran := printed("order "); ran != int(sent.Load()) {
 		t.Errorf("%d orders have run", ran)
 	}
 	t.Logf("%d orders were sent", sent.Load())
 }
 
-// startHAProxy runs the configuration of the manual, and returns its address.
-func startHAProxy(t *testing.T, local *strings.Replacer) string {
+// startHAProxy runs the configuration of the manual, and returns its process and address.
+func startHAProxy(t *testing.T, local *strings.Replacer) (*log, string) {
 	dir, addr := t.TempDir(), ports.Addr(t)
 	config := substitute(t, local.Replace(firstBlock(t, balancersPage, "haproxy", "")), `bind :80`, "bind "+addr)
-	start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", save(t, dir, "haproxy.cfg", config))
-	return addr
+	return start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", save(t, dir, "haproxy.cfg", config)), addr
 }
 
 // startNginx runs the configuration of the manual, and returns its address.
@@ -209,6 +221,22 @@ func postOrder(addr string) error {
 		return fmt.Errorf("%s: %q, %v", reply.Status, body, err)
 	}
 	return nil
+}
+
+// checkUpload posts more than nginx allows by default.
+func checkUpload(t *testing.T, addr string) {
+	t.Helper()
+	const size = 2_000_000
+	client := http.Client{Timeout: wait.Patience}
+	reply, err := client.Post("http://"+addr+"/upload", "text/plain", strings.NewReader(strings.Repeat("x", size)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reply.Body.Close()
+
+	if body, err := io.ReadAll(reply.Body); err != nil || string(body) != fmt.Sprint(size) {
+		t.Errorf("an upload through %s: %s: %q, %v", addr, reply.Status, body, err)
+	}
 }
 
 // checkWebSocket upgrades a connection, and sends data both ways.
