@@ -8,7 +8,7 @@ LIBZMQ   := $(shell pkg-config --exists libzmq 2>/dev/null && echo libzmq)
 PACKAGES ?= ./... $(if $(LIBZMQ),./transport/zmq)
 FUZZTIME ?= 20s
 # Modules of their own, because of their dependencies.
-MODULES  := provider openstack contrib/otel contrib/certmagic contrib/grpc contrib/scs tests/gocron tests/web tests/compat
+MODULES  := provider openstack contrib/otel contrib/certmagic contrib/grpc contrib/scs examples/webapp tests/gocron tests/web tests/compat
 # Those that users install. They require a commit of the root module; see "make pin".
 PINNED   := provider openstack contrib/otel contrib/certmagic contrib/grpc contrib/scs
 OPENSTACK_TESTS := TestReal|TestContainers|TestObjects|Segments|Upload|TestResume|TestTimeLimit|TestDownload|TestKeep|TestScheduledBackups
@@ -24,7 +24,7 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-power compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-web test-power compat compat-latest baseline mixed-nodes mixed-fleets \
 	test-manual test-previous-modules test-previous-root faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -172,6 +172,11 @@ test-windows: ## test under Wine
 test-httpstack: build-staticcheck ## test forwarding with gin, echo, gorilla, gRPC and others
 	$(RUN) in tests/httpstack ./... -parallel 32 -timeout 30m $(ARGS)
 	cd tests/httpstack && $(GO) mod tidy -diff && $(GO) vet ./... && "$(CURDIR)/bin/staticcheck" ./...
+
+# Runs three processes of examples/webapp behind the manual's haproxy, with Chromium.
+.PHONY: test-web
+test-web: tools balancers ## test examples/webapp through a deploy and an outage, in a browser
+	$(RUN) in tests/web . -timeout 30m -run '^TestWebapp$$'
 
 # The tests of the benchmarks, which run each of them briefly.
 .PHONY: test-bench
@@ -500,7 +505,7 @@ generate: ## regenerate code after a change of state.proto
 tools:
 	@.ci/tools
 
-# For TestBalancers, which CI leaves to the release check.
+# For TestBalancers and TestWebapp, which CI leaves to the release check.
 .PHONY: balancers
 balancers:
 	@{ command -v haproxy && command -v nginx; } >/dev/null 2>&1 || ./.ci/install haproxy nginx || \

@@ -156,7 +156,7 @@ func (s sandbox) start(t *testing.T, executable string, args ...string) (_ *log,
 func TestProgramsFail(t *testing.T) {
 	long.Test(t)
 	for name, p := range programs(t) {
-		if !strings.Contains(p.main, "kith.Start(") || strings.Contains(name, "/examples/") {
+		if !strings.Contains(p.main, "kith.Start(") || strings.Contains(name, "/examples/") || name == "examples/webapp" {
 			continue
 		}
 
