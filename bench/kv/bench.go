@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/bench/servers/redisserver"
 )
 
 // allSystems lists the systems in the order in which they are measured.
-var allSystems = []string{"kith", dragonboatName, hashicorpName, "etcd", "nats", redisDurable, redisDefaults}
+var allSystems = []string{"kith", dragonboatName, hashicorpName, "etcd", "nats", redisserver.Durable, redisserver.Defaults}
 
 // bench is one run of the benchmark.
 type bench struct {
@@ -29,7 +30,7 @@ func (b *bench) run(w io.Writer) error {
 		"nats-server " + harness.ModuleVersion("github.com/nats-io/nats-server/v2"),
 		"dragonboat " + harness.ModuleVersion("github.com/lni/dragonboat/v4"),
 		"hashicorp/raft " + harness.ModuleVersion("github.com/hashicorp/raft")}
-	if _, version := findRedis(); version != "" && slices.ContainsFunc(b.Systems, isRedis) {
+	if _, version := redisserver.Find(); version != "" && slices.ContainsFunc(b.Systems, redisserver.Is) {
 		software = append(software, "Redis "+version)
 	}
 	what := fmt.Sprintf(`each system: %d processes on loopback, fsync before acknowledgement, %d-byte values, %d keys;
@@ -78,7 +79,7 @@ func (b *bench) startAll() error {
 		names = slices.Insert(slices.Clone(names), 1, harness.Baseline)
 	}
 	for _, name := range names {
-		if isRedis(name) {
+		if redisserver.Is(name) {
 			continue // see measureAdds
 		}
 		sys, err := b.start(name, b.dir, 0)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/bench/servers/redisserver"
 )
 
 // registry lists the child processes and their jobs.
@@ -23,8 +24,8 @@ var registry = harness.Registry[client]{
 		etcdJSON:           etcdServer,
 		etcdJSON + "-load": etcdJSONLoad,
 
-		redisDurable + "-load":  redisLoad,
-		redisDefaults + "-load": redisLoad,
+		redisserver.Durable + "-load":  redisLoad,
+		redisserver.Defaults + "-load": redisLoad,
 	},
 	Jobs: map[string]func() harness.Job[client]{
 		"load":     func() harness.Job[client] { return new(loadJob) },
