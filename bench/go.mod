@@ -3,12 +3,16 @@ module github.com/kith-go/kith/bench
 go 1.26.0
 
 require (
+	github.com/alexedwards/scs/goredisstore v0.0.0-20250212122300-421ef1d8611c
+	github.com/alexedwards/scs/v2 v2.9.0
+	github.com/go-redis/redis_rate/v10 v10.0.1
 	github.com/go-zookeeper/zk v1.0.4
 	github.com/grafana/ckit v0.0.0-20260226120531-bbed30d6364e
 	github.com/hashicorp/memberlist v0.6.0
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/kith-go/kith v0.0.0
+	github.com/kith-go/kith/contrib/scs v0.0.0
 	github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc
 	github.com/nats-io/nats-server/v2 v2.15.2
 	github.com/nats-io/nats.go v1.55.0
@@ -132,3 +136,5 @@ require (
 )
 
 replace github.com/kith-go/kith => ../
+
+replace github.com/kith-go/kith/contrib/scs => ../contrib/scs
