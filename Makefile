@@ -465,6 +465,11 @@ bench-shard: tools
 bench-forward:
 	cd bench && CGO_ENABLED=0 $(GO) run ./forward $(or $(ARGS),-time 500ms -rounds 15)
 
+# Compares rate limits and sessions with Redis, in two minutes. ARGS=-quick is a smoke test.
+.PHONY: bench-web
+bench-web: bench-redis
+	cd bench && CGO_ENABLED=0 $(GO) run ./web $(or $(ARGS),-time 500ms -rounds 8)
+
 # Measures locks beside bulk writes, retries and listers, in three minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-overload
 bench-overload:
@@ -481,7 +486,7 @@ bench-memory:
 	cd bench && CGO_ENABLED=0 $(GO) run ./memory -rounds 1 $(ARGS)
 
 # Measures the cost of each operation at three sizes, and marks those that grow, in about a minute.
-# ARGS='-only semaphore' selects rows; ARGS=-write rewrites the table in bench/README.md.
+# ARGS='-only semaphore' selects rows; ARGS=-write rewrites bench/results/growth.txt.
 .PHONY: bench-growth
 bench-growth:
 	cd bench/growth && CGO_ENABLED=0 $(GO) test -timeout 30m -run '^TestGrowth$$' -full $(ARGS)
@@ -511,11 +516,11 @@ balancers:
 	@{ command -v haproxy && command -v nginx; } >/dev/null 2>&1 || ./.ci/install haproxy nginx || \
 		echo "haproxy or nginx could not be installed, which TestBalancers needs"
 
-# For the counters of bench/kv: Redis before 7.2 lacks WAITAOF.
+# For bench/web and the counters of bench/kv: Redis before 7.2 lacks WAITAOF.
 .PHONY: bench-redis
 bench-redis:
 	@[ -x bin/redis/bin/redis-server ] || micromamba create -q -y -p "$$PWD/bin/redis" -c conda-forge 'redis-server=8' || \
-		echo "Redis 8 could not be installed with micromamba: bench/kv uses the redis-server in PATH"
+		echo "Redis 8 could not be installed with micromamba: the benchmarks use the redis-server in PATH"
 
 # For TestHosts, which is skipped without them.
 hosts-tools:

@@ -7,9 +7,10 @@
 // The function returns its argument, an object of 100 bytes.
 //
 // Calls through Redis come from Python processes, one for each caller, in both systems (clients.py). For kith, they
-// use the client in examples/redis-client, or do what Cerbas's own client does, with one command after the other. One
-// node with package gateway/redis serves them. For Celery, they wait for the result of a task, and a worker with one
-// process for each CPU serves them. Each system has a Redis server of its own, without persistence.
+// use the client in examples/redis-client, which sends three commands at once, or do what Cerbas's own client does,
+// with five commands one after the other. One node with package gateway/redis serves them. For Celery, they wait for
+// the result of a task, and a worker with one process for each CPU serves them. Each system has a Redis server of its
+// own, without persistence.
 //
 // Direct calls are those of Node.Call from one kith node to another one, and requests to a NATS micro service
 // through one server. Both clients are Go programs with one connection.

@@ -6,6 +6,9 @@
 // httputil.ReverseProxy in the same replica, with TLS to the same owner, warm connections and a pool
 // of buffers.
 //
+// A local request reaches the owner directly, and its rival is the bare handler. The benchmark opens
+// 20,000 idle WebSockets, or as many as its limit of open files allows.
+//
 // In the rolling restart, the client avoids the replica that restarts, as a load balancer does, and
 // retries nothing. Handlers append the IDs of these requests to files, which show repetitions.
 //

@@ -13,10 +13,10 @@ import (
 var (
 	full  = flag.Bool("full", false, "measure all sizes, and print the table")
 	only  = flag.String("only", "", "run only the rows that match this regular expression")
-	write = flag.Bool("write", false, "rewrite the table in bench/README.md")
+	write = flag.Bool("write", false, "rewrite bench/results/growth.txt")
 )
 
-const readme = "../README.md"
+const results = "../results/growth.txt"
 
 // operation is a row of the table.
 type operation struct {
@@ -53,7 +53,7 @@ func TestGrowth(t *testing.T) {
 	}
 
 	if *write && !t.Failed() {
-		if err := publish(readme, rows); err != nil {
+		if err := os.WriteFile(results, []byte(table(rows)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -72,18 +72,4 @@ func selected(t *testing.T) []operation {
 		t.Fatalf("-only: no row matches %q", *only)
 	}
 	return all
-}
-
-// publish replaces the table in a file.
-func publish(path string, rows []row) error {
-	old, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-
-	text, err := replaceTable(string(old), rows)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return os.WriteFile(path, []byte(text), 0o644)
 }

@@ -9,9 +9,6 @@ import (
 	"testing"
 )
 
-// These differ from the markers of bench/performance, which rejects sections that it does not know.
-const beginMarker, endMarker = "<!-- growth table -->\n", "<!-- end of growth table -->"
-
 // column is a kind of cost.
 type column struct {
 	name string
@@ -102,19 +99,13 @@ func causes(rows []row) (text string) {
 	return "\n| cost that grows | cause |\n|---|---|\n" + text
 }
 
-// replaceTable returns the document with the rows between its markers.
-func replaceTable(document string, rows []row) (string, error) {
-	before, rest, _ := strings.Cut(document, beginMarker)
-	_, after, ok := strings.Cut(rest, endMarker)
-	if !ok {
-		return "", fmt.Errorf("the marker %q or %q is missing", beginMarker, endMarker)
-	}
-
-	table := header()
+// table returns the rows, and the causes of their growth.
+func table(rows []row) string {
+	text := header()
 	for _, r := range rows {
-		table += r.String()
+		text += r.String()
 	}
-	return before + beginMarker + "\n" + table + causes(rows) + "\n" + endMarker + after, nil
+	return text + causes(rows)
 }
 
 func TestMarks(t *testing.T) {
@@ -128,19 +119,6 @@ func TestMarks(t *testing.T) {
 		costs := []cost{{allocations: v[0]}, {allocations: v[1]}, {allocations: v[2]}}
 		if got := columns[0].cell(costs); got != want {
 			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-func TestReplaceTable(t *testing.T) {
-	got, err := replaceTable("a\n"+beginMarker+"old\n"+endMarker+"\nb", nil)
-	if want := "a\n" + beginMarker + "\n" + header() + "\n" + endMarker + "\nb"; got != want || err != nil {
-		t.Errorf("got %q, %v; want %q", got, err, want)
-	}
-
-	for _, document := range []string{"", beginMarker, endMarker + beginMarker} {
-		if _, err := replaceTable(document, nil); err == nil {
-			t.Errorf("no error for %q", document)
 		}
 	}
 }

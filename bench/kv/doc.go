@@ -10,7 +10,8 @@
 //
 // The callers of "kith" are goroutines in the process of a node, the leader or a follower, as in
 // programs that embed kith. This saves a network hop, so compare it with "kith over HTTP" as well: its
-// callers run in another process and use the HTTP API, as those of etcd (gRPC) and NATS do.
+// callers run in another process and use the HTTP API through fasthttp. The callers of etcd (gRPC) and
+// NATS are in another process, too.
 //
 // etcd runs with default settings. Callers are spread over -conns connections, as in etcd's own
 // benchmark. Linearizable reads are etcd's default reads, local reads its serializable reads.
@@ -22,7 +23,9 @@
 //
 // dragonboat and hashicorp/raft are libraries. Their state is a map, their callers run in the leader's
 // process, and closed loops only put. The system dragonboat-tan, which -systems must name, has
-// dragonboat's experimental log store.
+// dragonboat's experimental log store. Otherwise dragonboat uses Pebble, Propose without deduplication,
+// and a snapshot for each million entries. hashicorp/raft has boltdb without syncs of the free list, a
+// log cache, and its largest batches.
 //
 // With -against, another build of this benchmark runs kith as the system "baseline". That shows what
 // one change gains.
@@ -78,7 +81,8 @@
 // 100 puts and 100 reads arrive per second, at random times. "sound" is kith without the delay.
 //
 // The "limit for one caller" is the median time of a write of 512 bytes with fdatasync, plus that of a
-// round trip over loopback within one process. No system that replicates durably can be faster.
+// round trip over loopback within one process. No system that replicates durably can be faster. The limit
+// is measured alone, while the three nodes share one disk and wake each other across the CPUs.
 //
 // -extra also measures the memory of a million keys (anonymous resident
 // pages after a garbage collection, without etcd's mapped database); the time from the start of a killed

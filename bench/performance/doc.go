@@ -12,7 +12,8 @@
 // The suites are built with CGO_ENABLED=0, like bin/kith. The output of each suite is stored in
 // bench/results, below a header that records the build and the machine. The documents are a function
 // of these files: the text between "<!-- begin NAME -->" and "<!-- end NAME -->" is generated, and so
-// is docs/design/performance.svg. Finally, the command prints which targets of layout.go the results miss.
+// is docs/design/performance.svg. The documents show the tables of layout.go; the other figures
+// stay in the results. Finally, the command prints which targets the results miss.
 //
 // A suite that fails or exceeds its time limit does not stop the others. Its results are marked as
 // incomplete, and are stored unless the stored ones have more figures. The documents are written

@@ -19,7 +19,6 @@ func (all results) sections() map[string]string {
 	sections := map[string]string{
 		"build":    all.build(),
 		"settings": all.settings(),
-		"limit":    all.limit(),
 		"headline": all.headline(),
 	}
 	for _, t := range tables {
@@ -90,9 +89,9 @@ func (t table) render(r result) string {
 	return markdown(head, lines, "--:")
 }
 
-// missing returns the figures that the tables of a suite need and r lacks.
+// missing returns the figures that the tables of a suite need, also the secondary ones, and r lacks.
 func (r result) missing(suite string) (missing []string) {
-	for _, t := range tables {
+	for _, t := range slices.Concat(tables, secondary) {
 		if t.suite != suite {
 			continue
 		}
@@ -188,7 +187,7 @@ func (all results) comparison() string {
 func (all results) targets(targets []target) string {
 	var lines [][]string
 	for _, goal := range targets {
-		suite, label := findRow(goal.figure)
+		suite := suiteOf(goal.figure)
 		var callers, ratios []string
 		for _, n := range goal.callers {
 			callers = append(callers, strconv.Itoa(n))
@@ -204,7 +203,7 @@ func (all results) targets(targets []target) string {
 			ratios = append(ratios, text)
 		}
 		lines = append(lines, []string{
-			rivalNames[goal.rival], label, strings.Join(callers, " / "), strings.Join(ratios, " / "),
+			rivalNames[goal.rival], goal.figure, strings.Join(callers, " / "), strings.Join(ratios, " / "),
 		})
 	}
 	return markdown([]string{"to", "figure", "callers", "at least"}, lines, "---")
@@ -214,40 +213,28 @@ func (all results) targets(targets []target) string {
 func (all results) ceilings(ceilings []ceiling) string {
 	var lines [][]string
 	for _, c := range ceilings {
-		suite, label := findRow(c.figure)
 		text := c.limit.String()
-		if f, ok := all[suite].figures[figureKey{c.figure, kith}]; !ok {
+		if f, ok := all[suiteOf(c.figure)].figures[figureKey{c.figure, kith}]; !ok {
 			text += " (not measured)"
 		} else if f.value >= c.limit.value {
 			text = "**" + text + " (missed)**"
 		}
-		lines = append(lines, []string{label, text})
+		lines = append(lines, []string{c.figure, text})
 	}
 	return markdown([]string{"figure", "below"}, lines, "---")
 }
 
-// limit shows what the machine allowed one caller when each suite began.
-func (all results) limit() string {
-	var lines [][]string
-	for _, suite := range []string{"kv", "lock"} {
-		lines = append(lines, []string{suite, cmp.Or(all[suite].header[limitKey], notMeasured)})
-	}
-	return markdown([]string{"suite", "the machine's limit for one caller"}, lines, "---")
-}
-
-// findRow returns the suite and the label of the first row with this figure, or "" if there is none.
-func findRow(figure string) (suite, label string) {
-	for _, t := range tables {
-		for _, row := range t.rows {
-			if row.figure == figure {
-				return t.suite, row.label
-			}
+// suiteOf returns the suite that has a row with this figure, or "" if there is none.
+func suiteOf(figure string) string {
+	for _, t := range slices.Concat(tables, secondary) {
+		if slices.ContainsFunc(t.rows, func(r row) bool { return r.figure == figure }) {
+			return t.suite
 		}
 	}
-	return "", ""
+	return ""
 }
 
-// headline returns the figures of the README, which are rows of other tables.
+// headline returns the figures of the README.
 func (all results) headline() string {
 	var lines [][]string
 	for _, row := range []struct{ label, suite, figure string }{

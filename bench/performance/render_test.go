@@ -44,22 +44,19 @@ puts leader c=1: kith 200/s etcd 100/s ratio 2.0
 puts leader c=16: kith 299/s etcd 100/s ratio 3.0`)}
 
 	got := all.targets([]target{{"etcd", "puts leader", []int{1, 16, 64}, []float64{2, 3, 4.5}}})
-	want := "| etcd | puts at the leader | 1 / 16 / 64 | 2 / **3 (missed)** / 4.5 (not measured) |"
+	want := "| etcd | puts leader | 1 / 16 / 64 | 2 / **3 (missed)** / 4.5 (not measured) |"
 	if !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
-func TestCeilingsAndLimit(t *testing.T) {
-	all := results{"kv": mustParse(t, limitKey+": 4000 writes per second\n"+
-		handoverGrowth+": kith 1.2\n"+watchersMemory+": kith 40 MiB")}
+func TestCeilings(t *testing.T) {
+	all := results{"kv": mustParse(t, handoverGrowth+": kith 1.2\n"+watchersMemory+": kith 40 MiB")}
 
-	got := all.ceilings(ceilings) + all.limit()
+	got := all.ceilings(ceilings)
 	for _, want := range []string{
-		"| CPU time of a handover, 2,000 waiters to 200 | 2 |",
-		"| memory for a write of 1 MB with 200 paused watchers | **40 MiB (missed)** |",
-		"| kv | 4000 writes per second |",
-		"| lock | – |",
+		"| " + handoverGrowth + " | 2 |",
+		"| " + watchersMemory + " | **40 MiB (missed)** |",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
@@ -69,8 +66,26 @@ func TestCeilingsAndLimit(t *testing.T) {
 
 func TestTargetsHaveRows(t *testing.T) {
 	for _, goal := range append(goals, targets...) {
-		if suite, _ := findRow(goal.figure); suite == "" || len(goal.ratios) != max(len(goal.callers), 1) {
+		if suiteOf(goal.figure) == "" || len(goal.ratios) != max(len(goal.callers), 1) {
 			t.Errorf("%+v has no row, or not one ratio for each number of callers", goal)
+		}
+	}
+	for _, c := range ceilings {
+		if suiteOf(c.figure) == "" {
+			t.Errorf("%q has no row", c.figure)
+		}
+	}
+}
+
+// A misspelled figure would show as a dash until the next measurement fails.
+func TestCompleteResultsHaveAllFigures(t *testing.T) {
+	all, err := loadResults("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for suite, r := range all {
+		if missing := r.missing(suite); r.header["status"] == complete && len(missing) > 0 {
+			t.Errorf("%s lacks %q", suite, missing)
 		}
 	}
 }
@@ -81,7 +96,7 @@ func TestSelectedKillsHaveRows(t *testing.T) {
 
 	for _, victim := range []string{"holder", "leader and holder", "observer"} {
 		figure := victim + " killed to next grant"
-		if suite, _ := findRow(figure); only.MatchString(figure) != (suite == lock.name) {
+		if only.MatchString(figure) != (suiteOf(figure) == lock.name) {
 			t.Errorf("%q is measured without a row, or has a row and is not measured", figure)
 		}
 	}

@@ -24,9 +24,7 @@ type result struct {
 type pairedRatio struct{ median, low, high float64 }
 
 // headerKeys are the keys of the lines that describe a run. The first line with a key counts.
-var headerKeys = regexp.MustCompile(`^(commit|build|machine|date|settings|status|software|` + limitKey + `): (.*)$`)
-
-const limitKey = "limit for one caller"
+var headerKeys = regexp.MustCompile(`^(commit|build|machine|date|settings|status|software): (.*)$`)
 
 // complete is the status of a suite that has ended without an error.
 const complete = "complete"
@@ -48,7 +46,7 @@ func (f figure) moreIsBetter() bool {
 var figureLine = regexp.MustCompile(`^(.+?)(?: vs \S+)?: kith ` + valuePattern +
 	`(?: (\S+) ` + valuePattern + ` ratio (\S+)(?: \((\S+) to (\S+)\))?)?$`)
 
-const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| KiB| MiB| goroutines| sockets|)`
+const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| bytes| KiB| MiB| goroutines| sockets|)`
 
 // parseResult parses the output of a suite and ignores its tables and notes. It fails if a figure
 // has two values, as when the output of two runs is combined.

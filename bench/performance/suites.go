@@ -55,6 +55,13 @@ var suites = []suite{
 		limit:         5 * time.Minute,
 	},
 	{
+		name:  "web",
+		short: "-time 500ms -rounds 8",
+		long:  "-time 2s -rounds 21",
+		smoke: "-quick",
+		limit: 5 * time.Minute,
+	},
+	{
 		name:      "zones",
 		dir:       "kv",
 		selection: []string{"-systems", "kith,etcd,dragonboat", "-only", `^zones|^idle|^slow`},

@@ -48,7 +48,7 @@
 // after they have taken the mutex. The figure is the time from a kill until all shards are served
 // again; then the benchmark checks that they have their items.
 //
-// In "appends" 64 callers in one worker replace items through the journal of one shard, and in
+// In "appends" 64 callers in one worker replace items of 120 bytes through the journal of one shard, and in
 // "appends on many shards" each through another shard. The rival "puts" writes the JSON of the same
 // items with kv.IfHeld, each caller to a key of its own. In "appends with results and request IDs" they
 // call one machine, with a random ID for each event; the rival "plain" is "appends". The worker
@@ -67,5 +67,6 @@
 // "calls by key" compares Call, for keys of other nodes, with Request to the same nodes. Memory,
 // rebalancing time and idle CPU are measured with the given number of shards and with ten times as
 // many. Memory is the growth of a worker's heap and stacks; the rebalancing time is from the start
-// of the sixth worker's Run until the last shard has moved.
+// of the sixth worker's Run until the last shard has moved, and includes the 300 ms that a new worker
+// waits. The idle CPU of both clusters is measured at the same time.
 package main

@@ -86,14 +86,16 @@ func TestPerformanceRatios(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile(root + "/docs/design/performance.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(page), "| ratio |") {
-		t.Error("the page has no ratios")
-	}
-	for _, wrong := range wrongRatios(string(page)) {
-		t.Error(wrong)
+	for _, name := range []string{"docs/design/performance.md", "bench/README.md"} {
+		page, err := os.ReadFile(root + "/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(page), "| ratio |") {
+			t.Errorf("%s has no ratios", name)
+		}
+		for _, wrong := range wrongRatios(string(page)) {
+			t.Errorf("%s: %s", name, wrong)
+		}
 	}
 }
