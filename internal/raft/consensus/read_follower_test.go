@@ -322,3 +322,30 @@ func TestReadIndexCommits(t *testing.T) {
 		})
 	}
 }
+
+// A read index commits no configuration change that lies before it either. Only the leader's commit
+// index does, which is on the leader's disk by then (S5).
+func TestReadIndexBehindConfChange(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		kind, data, err := pb.MarshalConfChange(demotion())
+		if err != nil {
+			t.Fatal(err)
+		}
+		change := appended(1, 2, 1)
+		change.Entries[0].Type, change.Entries[0].Data = &kind, data
+
+		g := newGatedMember(t)
+		g.receive(change)
+		g.receive(appended(2, 3, 1))
+		request, hasEnded := g.beginRead()
+		g.receive(indexAnswer(request, 3))
+		if ended, applied := hasEnded(), g.Applied().Index; ended || applied != 1 {
+			t.Fatalf("it has applied %d, want 1; the read has ended: %v", applied, ended)
+		}
+
+		g.receive(appended(3, 0, 3))
+		if ended, applied := hasEnded(), g.Applied().Index; !ended || applied != 3 {
+			t.Errorf("after the leader's commit it has applied %d, want 3; the read has ended: %v", applied, ended)
+		}
+	})
+}

@@ -110,6 +110,21 @@ func TestAddToExpiredKey(t *testing.T) {
 	}
 }
 
+// The condition and the addition both see that the key has expired, also if only Else adds to it.
+func TestAddToExpiredKeyInElse(t *testing.T) {
+	f := newCounterFeed(t)
+	for i := range 2 * maxExpiredPerEntry {
+		f.ok(txn(opPutFor(fmt.Sprint("early/", i), "", 1, 0)))
+	}
+	written := f.ok(txn(opAddWithin("n", 5, 5, 10))).Revision
+	f.at(10)
+
+	r := f.want(statepb.Result_CONDITION_FAILED, iff(conds{keyIs("n", written)}, nil, []*statepb.Op{opAddWithin("n", 1, 5, 60)}))
+	if item, _ := f.m.Get("n"); r.Ops[0].Sum != 1 || r.Ops[0].TtlMs != 60 || item.Created != r.Revision {
+		t.Errorf("got %v and %+v", r, item)
+	}
+}
+
 func TestAddAtTheQuota(t *testing.T) {
 	f := newFeedWithCopies(t)
 	f.ok(raiseFeature(CounterFeature))
