@@ -12,7 +12,8 @@ import (
 
 // Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
 // caller owns the slice. It includes nodes that have failed or left, so check their Status.
-// Observers are included only while they run.
+// Observers are included only while they run. A new one appears within seconds, also if hundreds
+// start at once.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows: first the current members, without changes, then a view

@@ -58,6 +58,7 @@ type Node struct {
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip
 	fence      *gossip.Fence
+	strangers  chan membership.Greeting // from upkeep to gossip; capacity 1
 	source     peerlist.Source
 	locations  []kithtype.Location // of the list, the key and the state
 	list       *peerlist.List

@@ -242,6 +242,7 @@ func (n *Node) assemble(lists startlist.Lists, self *endpoint.Config) error {
 	}
 
 	n.fence = gossip.NewFence(n.gossip, n.raft.ClusterID, n.list.Get)
+	n.strangers = make(chan membership.Greeting, 1)
 	n.broadcasts = broadcast.New(n.Members, n.log)
 	n.kv = n.newStore(n.raft)
 	n.queues = queue.New(n.raft, n.Name())
@@ -338,6 +339,7 @@ func (n *Node) upkeep(addresses upkeep.AddressFile) upkeep.Node {
 		Network:   n.cfg.Network,
 		Addresses: addresses,
 		DNS:       new(upkeep.DNSHealth),
+		Strangers: n.strangers,
 	}
 }
 

@@ -169,7 +169,7 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 	n.wg.Go(func() { n.raft.Survey(waiting) })
 
 	gossip.SetPeers(n.gossip, list, n.Name())
-	control := gossip.Transport{Link: n.link, Fence: n.fence, Name: n.Name(), Met: n.raft.Met}
+	control := gossip.Transport{Link: n.link, Fence: n.fence, Name: n.Name(), Met: n.raft.Met, Unknown: n.strangers}
 	if err := n.gossip.Start(ctx, control, self); err != nil {
 		return n.gossipError(ctx, err)
 	}

@@ -26,12 +26,19 @@ func syncInterval(n int) time.Duration {
 // the listed peers share 20 exchanges a second at most.
 func fetchSpread(n int) time.Duration { return syncInterval(n) / 10 }
 
+// strangerSource is the Transport of a kith.Node, which learns of observers from the replicated state.
+type strangerSource interface {
+	// Strangers delivers running nodes whose announcements have not arrived.
+	Strangers() <-chan Greeting
+}
+
 // syncState exchanges all members with another node (memberlist's push/pull), which repairs what
 // lost packets have left behind. It runs until the Gossip is closed.
 //
 // It also does so when no member probes this node any more. The others have then declared it
 // failed while it was paused or cut off. They do not look for an observer, and they answer its
-// probes, so it would not notice otherwise. And it fetches the addresses of [droppedMoves].
+// probes, so it would not notice otherwise. And it fetches the addresses of [droppedMoves], and
+// the members of the nodes from a [strangerSource].
 func (g *Gossip) syncState() {
 	// Listed peers are asked for what this node has missed: the observers that it knows may be gone.
 	listed := func(m Member) bool { return !m.Observer }
@@ -44,6 +51,11 @@ func (g *Gossip) syncState() {
 	silence := time.NewTimer(wait)
 	defer silence.Stop()
 
+	var strangers <-chan Greeting
+	if source, ok := g.transport.(strangerSource); ok {
+		strangers = source.Strangers()
+	}
+
 	var fetch <-chan time.Time
 	for {
 		select {
@@ -53,6 +65,9 @@ func (g *Gossip) syncState() {
 		case <-regular.C:
 			g.syncWithAny(func(Member) bool { return true })
 			regular.Reset(syncInterval(g.members.running()))
+
+		case stranger := <-strangers:
+			_ = g.join(stranger) // memberlist logs the error
 
 		case <-g.moves.due:
 			if fetch == nil { // the random part keeps the nodes of a fleet apart

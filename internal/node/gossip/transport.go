@@ -20,9 +20,15 @@ type Transport struct {
 	Name string
 	// Met is called with the identity of each node that was dialled.
 	Met func(link.Identity)
+	// Unknown delivers running nodes that gossip has missed. It may be nil.
+	Unknown <-chan membership.Greeting
 }
 
 var _ membership.Transport = Transport{}
+
+// Strangers returns the nodes with which gossip is to exchange all members. Package membership looks
+// for this method.
+func (t Transport) Strangers() <-chan membership.Greeting { return t.Unknown }
 
 // Dial opens a gossip connection.
 func (t Transport) Dial(ctx context.Context, name, addr string) (net.Conn, error) {

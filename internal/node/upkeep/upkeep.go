@@ -1,6 +1,6 @@
 // Package upkeep keeps the parts of a running node in step: it passes on what gossip reports, keeps
-// the node's address correct, saves those of its peers, watches DNS, finds observers that have died,
-// and deletes the drain marks of nodes that are gone.
+// the node's address correct, saves those of its peers, watches DNS, finds observers that have died
+// or that gossip has missed, and deletes the drain marks of nodes that are gone.
 package upkeep
 
 import (
@@ -33,6 +33,8 @@ type Node struct {
 	Addresses AddressFile
 	// DNS receives the results of lookups.
 	DNS *DNSHealth
+	// Strangers receives the nodes with which gossip is to exchange all members; see gossip.Transport.
+	Strangers chan<- membership.Greeting
 
 	addressChanged chan struct{} // capacity 1: this node advertises another address
 }
@@ -48,6 +50,7 @@ func (n Node) Run(ctx context.Context) {
 	wg.Go(func() { n.Router.Run(ctx) })
 	wg.Go(func() { n.greetObservers(ctx) })
 	wg.Go(func() { n.verifyObservers(ctx) })
+	wg.Go(func() { n.meetStrangers(ctx) })
 	wg.Go(func() { n.maintainAddress(ctx) })
 	wg.Go(func() { n.expireDrainMarks(ctx) })
 	n.watchGossip(ctx)
