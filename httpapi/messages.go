@@ -117,7 +117,12 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	p := parse(r, "exact")
+	var known []string
+	if keyOf(r) != "" {
+		known = []string{"exact"}
+	}
+	p := parse(r, known...)
+
 	var opts []transport.SubscribeOption
 	if p.flag("exact") {
 		opts = append(opts, transport.Exact())
