@@ -56,18 +56,21 @@ dist: ## build the files of a release
 	rm -rf dist
 	packaging/dist dist $(PLATFORMS)
 
-# Makes the modules in PINNED require the commit PIN of the root module. It must be on the main
-# branch already; see "Modules" in docs/design/development.md.
-PIN ?= main
+# Makes the modules in PINNED require the commit PIN of the root module; see "Modules" in
+# docs/design/development.md.
+PIN ?= HEAD
 .PHONY: pin
-pin: ## make the nested modules require main, or PIN=commit
+pin: ## make the nested modules require HEAD, or PIN=commit
 	commit=$$(git rev-parse --verify "$(PIN)^{commit}") && export commit && GOWORK=off .ci/from-clone sh -c \
 		'for m in $(PINNED); do $(GO) -C $$m get github.com/kith-go/kith@$$commit && $(GO) -C $$m mod tidy || exit 1; done'
 
-# After a release has landed: the pins have its version and feature level, and the go command installs the modules.
-.PHONY: check-pins
-check-pins: ## check that the nested modules install this release
+# The pins are in this history, and have its feature level. In a release, they also have its version.
+.PHONY: compare-pins
+compare-pins:
 	.ci/check-pins "$(PIN)" $(PINNED)
+
+.PHONY: check-pins
+check-pins: compare-pins ## check that the go command installs the nested modules
 	$(RUN) in . ./tests/install -timeout 60m -run '^TestGoCommand$$'
 
 .PHONY: tags

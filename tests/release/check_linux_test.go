@@ -49,6 +49,23 @@ func TestProseRepeatsItsReaders(t *testing.T) {
 	r.run(0, check, passed, "seeds-faults passed on "+third, "models passed on "+third)
 }
 
+func TestPinsRepeatTheInstallation(t *testing.T) {
+	r := withFakeMake(t)
+	pin := func(commit, others string) string {
+		r.write("side/go.sum", "github.com/kith-go/kith v0.0.0-20270102154044-"+commit+" h1:"+commit)
+		return r.commit("side/go.mod", require+commit+"\n"+others)
+	}
+	first := pin("aaaaaaaaaaaa", "require example.com/library v1.0.0")
+	r.run(0, check, passed)
+
+	pin("bbbbbbbbbbbb", "require example.com/library v1.0.0")
+	r.run(0, check, passed, "seeds-faults passed on "+first)
+	r.prints(steps, "test-install vulncheck")
+
+	third := pin("cccccccccccc", "require example.com/library v1.1.0")
+	r.run(0, check, passed, "models passed on "+third)
+}
+
 func TestFailedSeedsRepeatAfterProse(t *testing.T) {
 	r := withFakeMake(t)
 	r.write("bin/on-seeds", `[ "$4" != SUITES=late ]`)

@@ -18,6 +18,9 @@ func TestPinIsMinimum(t *testing.T) {
 	r.run(0, checkPins)
 	r.run(1, ".ci/check-pins "+pin+"^ side", "is not on")
 
+	r.commit("node.go", `const Version = "0.11.0-dev"`)
+	r.run(0, checkPins)
+
 	r.commit(feature, "const Feature = 6")
 	r.run(1, checkPins, "Feature is 5 instead of 6")
 	r.commit("node.go", `const Version = "0.10.0"`)
