@@ -26,7 +26,7 @@ func TestChangelogNamesCommits(t *testing.T) {
 
 // TestProseRepeatsItsTests: after a change of a page, the release check repeats each test that reads it.
 func TestProseRepeatsItsTests(t *testing.T) {
-	inTarget := wordsIn(t, "Makefile", `^test-manual:.*((?:\n\t.*)+)`)
+	inTarget := wordsInMakefiles(t, `^test-manual:.*((?:\n\t.*)+)`)
 	exempt := []string{"bench/growth", "tests/release"} // they only write pages
 
 	err := fs.WalkDir(os.DirFS(root), ".", func(file string, _ fs.DirEntry, err error) error {

@@ -25,12 +25,21 @@ func wordsIn(t *testing.T, file, pattern string) (words []string) {
 	return words
 }
 
+// wordsInMakefiles is wordsIn for the Makefile and the files that it includes.
+func wordsInMakefiles(t *testing.T, pattern string) (words []string) {
+	t.Helper()
+	for _, file := range append(wordsIn(t, "Makefile", `^include (.*)`), "Makefile") {
+		words = append(words, wordsIn(t, file, pattern)...)
+	}
+	return words
+}
+
 // TestEachModuleHasTarget: "./..." does not reach other modules, so the Makefile must name them.
 func TestEachModuleHasTarget(t *testing.T) {
 	tested := slices.Concat(
 		[]string{"."},
 		wordsIn(t, "Makefile", `^MODULES +:= (.*)`),
-		wordsIn(t, "Makefile", `\$\(RUN\) in (\S+) \./\.\.\.`),
+		wordsInMakefiles(t, `\$\(RUN\) in (\S+) \./\.\.\.`),
 	)
 
 	err := fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {
@@ -65,7 +74,7 @@ func TestEachTargetIsStep(t *testing.T) {
 		wordsIn(t, ".ci/release", `^[^#\n]*\b(?:steps|shared) (.*)`),
 	)
 
-	targets := wordsIn(t, "Makefile", `^(test[\w-]*):`)
+	targets := wordsInMakefiles(t, `^(test[\w-]*):`)
 	if len(targets) == 0 {
 		t.Fatal("found no targets")
 	}
