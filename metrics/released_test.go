@@ -10,7 +10,7 @@ import (
 	"github.com/kith-go/kith/metrics"
 )
 
-// TestReleasedMetrics: metrics keep their names, types and labels, as docs/stability.md promises.
+// TestReleasedMetrics: metrics keep their names, types and labels, as docs/guarantees.md promises.
 func TestReleasedMetrics(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(metrics.New(fakeNode{functions: 1}))
