@@ -26,7 +26,7 @@ func TestGoAPI(t *testing.T) {
 	})
 }
 
-// TestGoAPIOfListedRelease checks that docs/reference/upgrading-0.2.md lists exactly the names that are broken.
+// TestGoAPIOfListedRelease checks that docs/reference/older-upgrades.md lists exactly the names that are broken.
 func TestGoAPIOfListedRelease(t *testing.T) {
 	old, all := listedBaseline(t, "api.txt"), sourcePackages(t)
 	page := readFile(t, upgradingPage)

@@ -39,7 +39,7 @@ func checkBaselines(t *testing.T, file, current string, breaks func(t *testing.T
 
 	releases(t, func(t *testing.T, dir string) {
 		if filepath.Base(dir) == listedRelease {
-			t.Skip("compared with docs/reference/upgrading-0.2.md")
+			t.Skip("compared with docs/reference/older-upgrades.md")
 		}
 
 		old := readFile(t, filepath.Join(dir, file))

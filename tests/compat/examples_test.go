@@ -25,7 +25,7 @@ var oldExamples = []string{
 	"kithtest/memnet/example_test.go", "internal/leak",
 }
 
-// exampleChanges are all changes that the code of the examples needs. Each follows a row of docs/reference/upgrading-0.2.md.
+// exampleChanges are all changes that the code of the examples needs. Each follows a row of docs/reference/older-upgrades.md.
 var exampleChanges = []struct{ file, listed, replacement string }{
 	{"examples/three-of-n/main.go", "group.Member", "group.MemberInfo"},
 }
@@ -67,7 +67,7 @@ func makeModule(t *testing.T, dir, root string) {
 	}
 }
 
-// changeExamples applies exampleChanges, if docs/reference/upgrading-0.2.md states them.
+// changeExamples applies exampleChanges, if docs/reference/older-upgrades.md states them.
 func changeExamples(t *testing.T, dir string) {
 	t.Helper()
 	rows, _ := tableRows(readFile(t, upgradingPage), "Go API")
@@ -76,7 +76,7 @@ func changeExamples(t *testing.T, dir string) {
 			return slices.Contains(r.names, c.listed) && strings.Contains(r.replacement, "`"+c.replacement+"`")
 		})
 		if !stated {
-			t.Fatalf("docs/reference/upgrading-0.2.md does not say that %s replaces %s", c.replacement, c.listed)
+			t.Fatalf("docs/reference/older-upgrades.md does not say that %s replaces %s", c.replacement, c.listed)
 		}
 
 		path := filepath.Join(dir, c.file)

@@ -88,7 +88,7 @@ STREAM /subscribe/top
 
 // TestHTTPReplies sends the requests of listedRelease, which had no OpenAPI document, to an agent.
 // The replies must have the status, the headers and the JSON fields that an agent of that release
-// sent, unless docs/reference/upgrading-0.2.md lists the request.
+// sent, unless docs/reference/older-upgrades.md lists the request.
 func TestHTTPReplies(t *testing.T) {
 	const file = "http_replies.txt"
 	current := joinLines(runHTTPScript(t))

@@ -106,7 +106,7 @@ const firstFunction = `first() {
 }
 `
 
-// TestListedCommands checks that docs/reference/upgrading-0.2.md lists exactly the commands and flags of
+// TestListedCommands checks that docs/reference/older-upgrades.md lists exactly the commands and flags of
 // listedRelease that are gone, and the lines of listedScript whose result has changed.
 func TestListedCommands(t *testing.T) {
 	long.Test(t)

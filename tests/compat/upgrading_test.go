@@ -11,7 +11,7 @@ import (
 // listedRelease is the only release from which programs may need changes. upgradingPage lists them.
 const (
 	listedRelease = "0.2.0"
-	upgradingPage = "../../docs/reference/upgrading-0.2.md"
+	upgradingPage = "../../docs/reference/older-upgrades.md"
 )
 
 // listedBaseline returns the named baseline of listedRelease. With -record it skips the test.
@@ -27,7 +27,7 @@ func listedBaseline(t *testing.T, file string) string {
 func checkListed(t *testing.T, heading string, broken []string) {
 	t.Helper()
 	for _, problem := range listProblems(readFile(t, upgradingPage), heading, broken) {
-		t.Errorf("docs/reference/upgrading-0.2.md, %q: %s", heading, problem)
+		t.Errorf("docs/reference/older-upgrades.md, %q: %s", heading, problem)
 	}
 }
 
