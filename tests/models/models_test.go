@@ -32,7 +32,7 @@ type model struct {
 // fault is a switch of a model, and the property that it violates within some bounds.
 type fault struct{ name, bounds, violates string }
 
-// docs/design/safety.md states these bounds.
+// README.md states these bounds.
 var models = []model{
 	{
 		name:   "bootstrap",
