@@ -16,5 +16,29 @@
 // calls wait and repeat requests that are safe to repeat until their context ends, or for a minute if it has no
 // deadline.
 //
-// [Client.Service] returns a client of gophercloud for everything that this package has no method for.
+// Share one client in the whole program. [Client.Service] returns a client of gophercloud for everything that this
+// package has no method for. Package [github.com/kith-go/kith/openstack/cluster] gives a kith cluster its peers, a
+// floating IP and backups. The command kith-openstack does the same from a shell.
+//
+// # Credentials
+//
+// Passwords and application credentials work; single sign-on does not. [Options] says which source is used.
+//
+// The files clouds.yaml, secure.yaml and clouds-public.yaml may also end in .yml or .json, and have up to 4 MiB of
+// UTF-8 or UTF-16. They are searched in the current directory, ~/.config/openstack and /etc/openstack, unless
+// OS_CLIENT_CONFIG_FILE or OS_CLIENT_SECURE_FILE names them. In an entry of these files:
+//
+//   - Variables such as OS_PASSWORD supply the credentials that the entry omits. They do not replace its user or project.
+//     They replace its password or secret, unless they also name another URL, user or application credential.
+//   - OS_REGION_NAME, OS_INTERFACE, OS_CACERT, OS_CERT and OS_KEY override the entry.
+//   - The older names tenant_name, tenant_id and endpoint_type work, and so do hyphens for underscores.
+//   - API versions and *_endpoint_override are ignored.
+//
+// # Limits
+//
+//   - [Client.Servers] omits the servers of a cell that is down.
+//   - For files above 62 GiB, raise [UploadOptions].SegmentSize.
+//   - Remove segments yourself in a versioned container, and after an upload with an unknown outcome.
+//   - A large object that another program has uploaded is verified only if it is a static large object with the header
+//     X-Object-Meta-Md5.
 package openstack

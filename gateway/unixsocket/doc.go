@@ -4,7 +4,7 @@
 //	node.Handle("CPUInfo", cpuInfo)
 //	err := unixsocket.Serve(ctx, node, unixsocket.Options{Dir: "/run/kith"})
 //
-// All sockets are in one directory, for one machine:
+// An agent does the same with --socket-dir /run/kith. All sockets are in one directory, for one machine:
 //
 //	CPUInfo/50-alpha.sock     a function that node alpha handles, with its priority
 //	CPUInfo/60-simple.sock    a task of a provider, another program
@@ -12,7 +12,10 @@
 //	response/alpha.sock       receives responses to requests of the gateway
 //	streams/                  data that is read once, each from a socket of its own
 //
-// A provider creates its sockets itself, for example with module github.com/kith-go/kith/provider. The node handles its
+// The coordinator tries the sockets of this machine first, in the order of their names, and then other nodes.
+//
+// A provider creates its sockets itself, for example with module github.com/kith-go/kith/provider. Its
+// coordinator_url is the coordinator's socket, such as unix:///run/kith/coordinator/alpha.sock. The node handles its
 // tasks, so that all nodes can call them. When the provider stops or is killed, the node removes them within half a
 // second. Start its successor after the process has ended: calls in progress fail when another one listens at the socket.
 // The name of a provider must differ from those of the nodes on its machine. Functions whose names cannot be those of
@@ -31,10 +34,17 @@
 // a string. A body that is not UTF-8, or has the content type application/octet-stream, becomes a stream. A provider's
 // stream becomes a body of that content type.
 //
+// examples/socket-client has a client in Python.
+//
+// With [Options].HTTP (--socket-http), a request can also be the body of a POST, with a hook such as
+// {"Scheme": "http", "Host": "10.0.0.9:9000", "Path": "/done"}. If the response has a stream_url, a GET returns the
+// data, once.
+//
 // # Guarantees
 //
-// A request runs at most once. If the hook does not answer within ten seconds, the response is lost, and logged.
-// Messages are limited to 64 MiB.
+// A request runs at most once. A function may take [Options].TimeLimit (--socket-timeout), and a provider's task that a
+// node calls may take a minute. If the hook does not answer within ten seconds, the response is lost, and logged.
+// Give your client a time limit: a provider that is killed sends no response. Messages are limited to 64 MiB.
 //
 // # Security
 //

@@ -128,7 +128,7 @@ func TestFragments(t *testing.T) {
 	long.Test(t)
 	var main, functions strings.Builder
 	for i, b := range blocks(t, "go") {
-		if strings.HasPrefix(b.text, "package ") || strings.HasPrefix(b.name, "openstack.md:") || // a program, or of another module
+		if strings.HasPrefix(b.text, "package ") || // a program
 			strings.HasPrefix(b.name, "web-services.md:") || // see TestWebServicesPage
 			strings.HasPrefix(b.name, "development.md:") || // an excerpt of kith
 			strings.HasPrefix(b.name, "integrations.md:") || // see TestIntegrationsPage

@@ -48,7 +48,7 @@ func TestPythonFunction(t *testing.T) {
 	}
 }
 
-// TestPythonSocketClient runs the program of docs/reference/unix-sockets.md, which calls a function.
+// TestPythonSocketClient runs examples/socket-client, which calls a function.
 func TestPythonSocketClient(t *testing.T) {
 	long.Test(t)
 	if _, err := exec.LookPath("python3"); err != nil {
@@ -69,7 +69,7 @@ func TestPythonSocketClient(t *testing.T) {
 		_, err := os.Stat(dir + "/run/CPUInfo/50-alpha.sock")
 		return err == nil
 	})
-	program := firstBlock(t, "docs/reference/unix-sockets.md", "python", "")
+	program := readFile(t, root+"/examples/socket-client/client.py")
 	var want strings.Builder
 	for line := range strings.Lines(program) {
 		if _, result, ok := strings.Cut(line, "   # {"); ok { // what the line prints
