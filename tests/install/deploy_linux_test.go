@@ -19,11 +19,10 @@ var (
 	consoleBlock   = regexp.MustCompile("(?s)```console\n.*?```")
 	consoleCommand = regexp.MustCompile(`(?m)^(\w+)\$ (.*)$`)
 	copyCommand    = regexp.MustCompile(`^scp (.*) (?:root@)?(\w+):(\S*)$`)
-	wholeProgram   = regexp.MustCompile("(?s)```go\n(package main.*?)```")
 )
 
 // TestDeployGuide follows docs/deploy.md on machines with a real systemd, once for each way to list
-// the replicas. It then follows docs/operations.md, and installs the program of docs/embedding.md.
+// the replicas. It then follows docs/operations.md, and installs examples/orders.
 func TestDeployGuide(t *testing.T) {
 	long.Test(t)
 	guide := strings.ReplaceAll(readFile(t, checkout(t), "docs/deploy.md"), "https://config.example.org", "http://10.1.0.254")
@@ -38,10 +37,7 @@ func TestDeployGuide(t *testing.T) {
 	sh.run("go", "build", "-o", filepath.Join(files, "shop"), filepath.Join(files, "main.go"))
 	sh.run("go", "build", "-o", filepath.Join(files, "kith"), "./cmd/kith")
 	sh.run("go", "build", "-o", filepath.Join(files, "lists"), "./tests/install/testdata/shop")
-
-	source := filepath.Join(t.TempDir(), "main.go")
-	must(t, os.WriteFile(source, []byte(wholeProgram.FindStringSubmatch(readFile(t, checkout(t), "docs/embedding.md"))[1]), 0o600))
-	sh.run("go", "build", "-o", filepath.Join(files, "embedding"), source)
+	sh.run("go", "build", "-o", filepath.Join(files, "orders"), "./examples/orders")
 
 	for name, sections := range map[string][]string{
 		"file":        {"A file in /etc"},
@@ -65,8 +61,8 @@ func TestDeployGuide(t *testing.T) {
 				s.checkCluster()
 			}
 
-			s.do(s.machines["laptop"], "scp embedding root@alpha:")
-			s.machines["alpha"].run("install embedding /usr/local/bin/shop; systemctl restart shop")
+			s.do(s.machines["laptop"], "scp orders root@alpha:")
+			s.machines["alpha"].run("install orders /usr/local/bin/shop; systemctl restart shop")
 			s.checkCluster()
 
 			if name == "file" {
@@ -156,7 +152,7 @@ func (s site) do(m system, command string) {
 		}
 	case strings.HasPrefix(command, "export "):
 		m.run("echo " + command + " >>.profile")
-	case strings.HasPrefix(command, "kith get "), command == "kith peers explain":
+	case strings.HasPrefix(command, "kith get "), strings.HasPrefix(command, "kith peers explain"):
 		m.await(". ./.profile; " + command)
 	default:
 		m.run(fmt.Sprintf(". ./.profile; timeout %.0f sh -e <<'END'\n%s\nEND", wait.Patience.Seconds(), command))

@@ -22,11 +22,11 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// TestEmbeddingProgram rolls out three replicas of the program of docs/embedding.md. Each stops while
+// TestOrdersProgram rolls out three replicas of examples/orders. Each stops while
 // it leads, and gets requests and one-way messages meanwhile.
-func TestEmbeddingProgram(t *testing.T) {
+func TestOrdersProgram(t *testing.T) {
 	long.Test(t)
-	source := firstBlock(t, "docs/embedding.md", "go", "package ")
+	source := readFile(t, root+"/examples/orders/main.go")
 	for place, addition := range map[string]string{
 		"Logger: slog.Default()":  `Name: os.Getenv("NAME"), `,            // the replicas share a machine
 		"_, err := node.KV().Set": "time.Sleep(100 * time.Millisecond); ", // orders are in progress at the signal
