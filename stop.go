@@ -103,6 +103,9 @@ func (n *Node) Close() error {
 // The head start gets a quarter of a second, and the program's work one and a half. If that cuts a
 // step short, Leave returns the cause of ctx.
 //
+// A handler that outlasts the head start cannot use the context of Lead. It should write with its own
+// context and kv.IfHeld(group.MemberOf(leading)), where leading is the context of Lead's function.
+//
 // Handlers must not call Leave. A function of Lead may: pass the function's context, or Leave
 // waits the whole DrainTimeout for its own caller.
 func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }

@@ -39,7 +39,8 @@ var forShop = strings.NewReplacer(
 
 // TestOperations runs the blocks marked "console" of docs/operations.md with agents: their first start, and
 // then the others in order. It runs each command on the machine that the prompt names, and compares what
-// it prints. Numbers and IDs may differ. tests/install runs the page with its own program, under systemd.
+// it prints. Numbers and IDs may differ, and "…" stands for any output of a command that succeeds.
+// tests/install runs the page with its own program, under systemd.
 func TestOperations(t *testing.T) {
 	long.Test(t)
 	const path = root + "/docs/operations.md"
@@ -139,6 +140,9 @@ var repeatable = regexp.MustCompile(`^kith (nodes|status|get|peers explain|trans
 // listCopy matches a copy of the peers file to a machine. The page says to omit it for running agents.
 var listCopy = regexp.MustCompile(`^scp /etc/kith/peers\.json (\w+):`)
 
+// omitted stands for the output of a command in the page.
+const omitted = "…\n"
+
 // do runs a command and fails the test unless it prints what is wanted.
 func (m *machine) do(t *testing.T, command, want string) string {
 	t.Helper()
@@ -155,6 +159,13 @@ func (m *machine) do(t *testing.T, command, want string) string {
 	}
 	if *update && repeatable.MatchString(command) {
 		time.Sleep(4 * time.Second)
+	}
+
+	if want == omitted {
+		if got, err := m.run(t, command); err != nil || got == "" {
+			t.Fatalf("%s$ %s\nmust succeed and print something, but prints (%v)\n%s", m.name, command, err, got)
+		}
+		return omitted
 	}
 
 	repeat := repeatable.MatchString(command)
