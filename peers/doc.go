@@ -26,6 +26,7 @@
 //   - /etc/kith/peers.json
 //   - /etc/fluidfs/peers.json
 //
+// The fluidfs directories are searched because this package keeps the API of github.com/bbengfort/peers.
 // A node of package kith also looks at /etc/peers.json, and uses it if that file lists the node.
 //
 // [Find] only says which file that is, and treats a $PEERS_PATH without a file as a mistake. [LoadFrom] and

@@ -23,7 +23,24 @@ var (
 )
 
 // TestLargeFleet starts observers, cuts the leader's power, and replaces all observers. It logs each step
-// as it ends, so a run that exceeds its time still has results.
+// as it ends, so a run that exceeds its time still has results. To run it with a large fleet:
+//
+//	GOMEMLIMIT=10GiB go test ./tests/cluster -v -timeout 20m -run TestLargeFleet -large.observers 300 -large.shards 1024
+//
+// Three voters and all observers share one process in virtual time, with round trips of 1 ms and no
+// encryption. Computing takes no virtual time, so a run does not show when a real leader runs out of
+// CPU or bandwidth. Observers start, or are replaced, a quarter at a time, with a pause of 1 s after
+// each quarter. One run of each size on a shared Xeon at 2 GHz gave:
+//
+//	observers  shards  start         loss of the leader  roll-out      CPU time  peak memory
+//	300        none    5.2 s         0.6 s               16 s          2.3 min   1.4 GiB
+//	300        1,024   5.2 s         0.8 s               16 s          7.6 min   4.8 GiB
+//	1,000      none    7.1 s         0.7 s               ended at 250  11 min    8.5 GiB
+//	1,000      4,096   ended at 500  not reached         not reached   13 min    5.9 GiB
+//
+// With 300 observers, no call failed and no session was lost. About 12 s after the start, up to a third
+// of them still listed the wrong number of members, and the lists of workers took a quarter of the CPU
+// time. The runs with 1,000 observers ended at their limit of 20 minutes.
 func TestLargeFleet(t *testing.T) {
 	long.Costly(t)
 	opts := sim.Quietly()
