@@ -17,6 +17,8 @@ const maxFunctions = 100
 // consensusStates are the values of [kith.ConsensusStatus].State.
 var consensusStates = []string{"bootstrapping", "joining", "leader", "follower", "candidate", "learner", "observer", "stalled", "not a member", "lost", "halted"}
 
+var stateHelp = "1 for the state of this node, 0 for the others: " + strings.Join(consensusStates, ", ") + "."
+
 type collector struct {
 	node   Node
 	others *otherPeers
@@ -55,7 +57,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 
 func (o output) gossip(s kith.Status, members []membership.Member, named map[string]bool) {
 	gauge(o, "kith_missing_peers", "Listed peers that are not alive.", len(s.Missing))
-	const name, help = "kith_gossip_members", "Members that gossip knows, including this node, by status."
+	const name, help = "kith_gossip_members", "Nodes that gossip knows, including this one: alive, leaving, left or failed."
 	gauge(o, name, help, s.Alive, "status", "alive")
 	gauge(o, name, help, s.Leaving, "status", "leaving")
 	gauge(o, name, help, s.Left, "status", "left")
@@ -71,9 +73,9 @@ func (o output) gossip(s kith.Status, members []membership.Member, named map[str
 
 func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 	for _, state := range consensusStates {
-		gauge(o, "kith_consensus_state", "1 for the state of this node in consensus, 0 for the others.", truth(s.State == state), "state", state)
+		gauge(o, "kith_consensus_state", stateHelp, truth(s.State == state), "state", state)
 	}
-	gauge(o, "kith_consensus_has_leader", "Whether this node knows a leader.", truth(s.Leader != ""))
+	gauge(o, "kith_consensus_has_leader", "Whether this node knows a Raft leader.", truth(s.Leader != ""))
 	gauge(o, "kith_consensus_stalled_seconds", "How long the disk or the Raft loop has made no progress; 0 below three seconds.", s.Stalled.Seconds())
 	gauge(o, "kith_consensus_behind_seconds", "Age of the oldest committed entry that this node has not applied; 0 below three seconds.", s.Behind.Seconds())
 	gauge(o, "kith_consensus_write_wait_seconds", "Time for which no write of this node was committed; 0 unless they are overdue.", s.WriteWait.Seconds())
@@ -93,7 +95,7 @@ func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 		o.lags(s.Members, named)
 	}
 	gauge(o, "kith_consensus_voters", "Voters of the cluster.", voters)
-	gauge(o, "kith_consensus_connected_voters", "Voters that this node hears from, including itself.", connected)
+	gauge(o, "kith_consensus_connected_voters", "Voters that this node hears from, including itself; 0 while it is stalled.", connected)
 	if s.Syncs > 0 {
 		quantiles := map[float64]float64{0.5: s.SyncP50.Seconds(), 0.99: s.SyncP99.Seconds()}
 		desc := prometheus.NewDesc("kith_disk_sync_seconds", "Time that fsyncs of the log take; the quantiles are of the last 1024.", nil, nil)
@@ -116,7 +118,7 @@ func (o output) lags(members []kith.ConsensusMember, named map[string]bool) {
 	}
 
 	for peer, lag := range lags {
-		gauge(o, "kith_consensus_lag_entries", "Log entries that a member lacks, as the leader knows.", lag, "peer", peer)
+		gauge(o, "kith_consensus_lag_entries", "Log entries that a member lacks. Only the Raft leader reports it.", lag, "peer", peer)
 	}
 }
 

@@ -2,6 +2,7 @@ package metrics_test
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,10 +11,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/metrics"
 )
 
-const documents = "../docs/monitoring"
+const (
+	documents   = "../docs/monitoring"
+	manual      = "../docs/reference/metrics.md"
+	tableHeader = "| metric | meaning |\n|---|---|\n"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the table of docs/reference/metrics.md")
 
 func read(t *testing.T, path string) string {
 	t.Helper()
@@ -24,21 +34,57 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// TestDocumentedMetrics: docs/monitoring.md lists all metrics, and the documents name no others.
+// TestTable checks that the manual has a row for each metric, with its labels and its help text.
+// -rewrite writes the table.
+func TestTable(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metrics.New(fakeNode{functions: 1}))
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var want strings.Builder
+	for _, family := range families {
+		var labels []string
+		for _, label := range family.GetMetric()[0].GetLabel() {
+			labels = append(labels, label.GetName())
+		}
+
+		name, help := family.GetName(), family.GetHelp()
+		if labels != nil {
+			name += "{" + strings.Join(labels, ",") + "}"
+		}
+		if kind := strings.ToLower(family.GetType().String()); kind != "gauge" && kind != "counter" {
+			help += " A " + kind + "."
+		}
+		fmt.Fprintf(&want, "| `%s` | %s |\n", name, help)
+	}
+
+	intro, got, found := strings.Cut(read(t, manual), tableHeader)
+	switch {
+	case !found:
+		t.Errorf("%s lacks the header of the table:\n%s", manual, tableHeader)
+	case *rewrite:
+		if err := os.WriteFile(manual, []byte(intro+tableHeader+want.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case got != want.String():
+		t.Error("docs/reference/metrics.md is out of date: run this test with -rewrite")
+	}
+}
+
+// TestDocumentedMetrics: the documents about monitoring name only metrics that exist.
 func TestDocumentedMetrics(t *testing.T) {
 	exported := make(map[string]bool)
-	page := read(t, documents+".md")
 	for _, m := range regexp.MustCompile(`(?m)^# TYPE (kith_\w+)`).FindAllStringSubmatch(scrape(fakeNode{functions: 1}), -1) {
 		exported[m[1]] = true
-		if !strings.Contains(page, "`"+m[1]) {
-			t.Errorf("docs/monitoring.md does not list %s", m[1])
-		}
 	}
 	files, err := filepath.Glob(documents + "/*")
 	if err != nil || len(files) < 4 {
 		t.Fatal(files, err)
 	}
-	for _, file := range append(files, documents+".md") {
+	for _, file := range append(files, documents+".md", manual) {
 		for _, name := range regexp.MustCompile(`\bkith_\w+`).FindAllString(read(t, file), -1) {
 			if !exported[name] && !exported[regexp.MustCompile(`_(bucket|sum|count)$`).ReplaceAllString(name, "")] {
 				t.Errorf("%s names %s, which does not exist", file, name)

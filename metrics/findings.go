@@ -26,6 +26,6 @@ func (o output) findings(s kith.Status) {
 		gauge(o, "kith_findings", "Findings of this node; kith status describes them.", n,
 			"code", key.code, "level", key.level, "subject", key.subject)
 	}
-	gauge(o, "kith_problems", "Problems that need attention; kith status describes them.", len(s.Problems))
+	gauge(o, "kith_problems", "Findings of this node that fail kith status.", len(s.Problems))
 	gauge(o, "kith_warnings", "Findings of this node that are warnings.", warnings)
 }

@@ -25,7 +25,7 @@ func (o output) forwarding(n Node) {
 
 	for name, counts := range host.Requests.All() {
 		for outcome := range counts {
-			counter(o, "kith_forward_requests_total", "HTTP requests for a leader or owner that have arrived at this node, by how they ended.",
+			counter(o, "kith_forward_requests_total", "HTTP requests for a leader or owner that have arrived at this node: answered, not-done, unknown, cut or hung-up.",
 				counts[outcome].Load(), "name", name, "outcome", duty.Outcome(outcome).String())
 		}
 	}

@@ -58,7 +58,7 @@ func (o output) load(node Node, writes kithtype.WriteQueue) {
 }
 
 func (o output) queue(name string, q kithtype.WriteQueue) {
-	gauge(o, "kith_queue_waiting", "Work that waits in a queue of this node.", q.Waiting, "queue", name)
+	gauge(o, "kith_queue_waiting", "Work that waits in a queue of this node: writes, uploads, listings or requests.", q.Waiting, "queue", name)
 	counter(o, "kith_queue_dropped_total", "Work whose caller gave up while it waited.", q.Dropped, "queue", name)
 	counter(o, "kith_queue_refused_total", "Work that was refused because the queue was too long.", q.Refused, "queue", name)
 

@@ -1,4 +1,4 @@
-// Package metrics exports the state of a node to Prometheus. docs/monitoring.md lists the metrics.
+// Package metrics exports the state of a node to Prometheus. docs/reference/metrics.md lists the metrics.
 //
 // Package httpapi serves them at /metrics. A program that has a registry adds the node to it:
 //

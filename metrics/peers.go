@@ -118,7 +118,7 @@ func (o output) peers(all []transport.PeerStats, named map[string]bool, rest *tr
 				o.traffic(p.Name, p.InFlight, trafficOf(p))
 			}
 		default:
-			gauge(o, "kith_message_connected", "Whether there is a connection to the message port of a peer.", truth(p.State == transport.Up), "peer", p.Name)
+			gauge(o, "kith_message_connected", "Whether there is a connection for messages to a peer; absent while none is needed.", truth(p.State == transport.Up), "peer", p.Name)
 			o.traffic(p.Name, p.InFlight, trafficOf(p))
 		}
 	}
@@ -133,7 +133,7 @@ func (o output) traffic(peer string, inFlight int, t traffic) {
 	counter(o, "kith_message_received_bytes_total", "Bytes received from a peer.", t.bytesIn, "peer", peer)
 	counter(o, "kith_message_sent_packets_total", "Packets sent to a peer.", t.packetsOut, "peer", peer)
 	counter(o, "kith_message_received_packets_total", "Packets received from a peer.", t.packetsIn, "peer", peer)
-	gauge(o, "kith_requests_in_flight", "Requests that wait for the reply of a peer.", inFlight, "peer", peer)
+	gauge(o, "kith_requests_in_flight", "Requests that wait for the reply of a peer. One may be kith's own.", inFlight, "peer", peer)
 	counter(o, "kith_request_failures_total", "Requests to a peer that ended with an error.", t.failed, "peer", peer)
 	histogram(o, "kith_request_seconds", "Time from a request to the reply of a peer.", t.requests, "peer", peer)
 }

@@ -28,7 +28,7 @@ func (o output) zones(s kith.Status) {
 		gauge(o, "kith_zone_members", "Voters and learners in a zone.", members[zone], "zone", zone)
 		gauge(o, "kith_zone_voters", "Voters in a zone.", voters[zone], "zone", zone)
 		if s.Consensus.State == "leader" {
-			gauge(o, "kith_zone_critical", "Whether the loss of a zone would stop writes, as the leader knows.",
+			gauge(o, "kith_zone_critical", "Whether the loss of a zone would stop writes. Only the Raft leader reports it.",
 				truth(slices.Contains(critical, zone)), "zone", zone)
 		}
 	}
