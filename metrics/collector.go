@@ -17,8 +17,6 @@ const maxFunctions = 100
 // consensusStates are the values of [kith.ConsensusStatus].State.
 var consensusStates = []string{"bootstrapping", "joining", "leader", "follower", "candidate", "learner", "observer", "stalled", "not a member", "lost", "halted"}
 
-var stateHelp = "1 for the state of this node, 0 for the others: " + strings.Join(consensusStates, ", ") + "."
-
 type collector struct {
 	node   Node
 	others *otherPeers
@@ -72,6 +70,7 @@ func (o output) gossip(s kith.Status, members []membership.Member, named map[str
 }
 
 func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
+	stateHelp := "1 for the state of this node, 0 for the others: " + strings.Join(consensusStates, ", ") + "."
 	for _, state := range consensusStates {
 		gauge(o, "kith_consensus_state", stateHelp, truth(s.State == state), "state", state)
 	}

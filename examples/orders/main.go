@@ -16,8 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/httpapi"
@@ -32,7 +30,7 @@ func main() {
 		cfg.Join, cfg.Expect = seeds, 3
 	}
 
-	apiCfg := httpapi.Config{Metrics: prometheus.DefaultGatherer}
+	var apiCfg httpapi.Config
 	flag.StringVar(&cfg.PeersPath, "peers", "", "peers file (default $PEERS_PATH)")
 	flag.StringVar(&cfg.Dir, "dir", "/var/lib/shop", "state directory")
 	flag.StringVar(&apiCfg.HealthAddr, "health", ":2034", "address for probes and Prometheus")
