@@ -14,18 +14,16 @@ import (
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
-// TestPythonFunction runs the program of docs/reference/functions.md that serves a function, and calls it.
+// TestPythonFunction runs examples/python-function, and calls its function.
 func TestPythonFunction(t *testing.T) {
 	long.Test(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		need.Missing(t, "python3", "python3")
 	}
 	dir, port := t.TempDir(), fmt.Sprint(ports.Reserve(t))
-	kith, script := filepath.Join(dir, "kith"), filepath.Join(dir, "add.py")
+	kith := filepath.Join(dir, "kith")
+	script := save(t, dir, "add.py", readFile(t, root+"/examples/python-function/add.py"))
 	run(t, root, nil, "go", "build", "-o", kith, "./cmd/kith")
-	if err := os.WriteFile(script, []byte(firstBlock(t, "docs/reference/functions.md", "python", "")), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
 	agent := start(t, dir, env, kith, "agent", "--standalone", "--http", "127.0.0.1:"+port)
 	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
