@@ -7,16 +7,21 @@
 //	defer schedule.Stop()
 //
 // Every replica adds the same jobs. Each call goes to any node that handles the function: see kith's Node.Call. The
-// reply is discarded, except for its beginning, which the job's [Status] contains. [AddFile] reads the jobs from a crontab.
+// reply is discarded, except for its beginning, which the job's [Status] contains. [AddFile] reads the jobs from a crontab,
+// and so does "kith agent --crontab FILE". "kith cron" lists the jobs with their last results.
+//
+// Nodes share a job if its schedule, function, arguments and delay are equal. If an update changes
+// one of these, give the job a [Name]. A call has the job's [TimeLimit] and the function's own limit.
+// "kith doctor" and the metrics report calls that are two minutes late, skipped or failed.
 //
 // # Schedules
 //
 // A schedule has five fields, as in Debian's cron: minute, hour, day of the month, month, and day of
 // the week, where both 0 and 7 are Sunday. Fields are numbers, names (MON, January), ranges
 // (1-5), lists (1,15), steps (*/10, 5-55/10), or *. A range may wrap around (22-2, FRI-MON). If
-// neither of the day fields begins with *, one of them must match. @hourly, @daily, @midnight,
+// neither of the day fields begins with *, one of them must match; in Cerbas, both had to. @hourly, @daily, @midnight,
 // @weekly, @monthly, @yearly, @annually and @every 90s are accepted, too; the times of @every are
-// multiples of its interval since 1970.
+// multiples of its interval since 1970. There is no @reboot.
 //
 // Times are UTC, unless the schedule names a time zone: "CRON_TZ=Europe/Berlin 30 2 * * *". In a
 // zone with daylight saving, a time that is skipped when clocks are set forward is moved by as much,
