@@ -32,7 +32,7 @@ import (
 // prometheus is the URL of a running Prometheus.
 type prometheus string
 
-// startPrometheus starts one with the configuration of docs/integrations.md, for an agent with this
+// startPrometheus starts one with the configuration in doc.go, for an agent with this
 // URL and token, and with short intervals.
 func startPrometheus(t *testing.T, agent, token string) prometheus {
 	program, err := filepath.Abs("../bin/prometheus") // from make tools
@@ -40,14 +40,14 @@ func startPrometheus(t *testing.T, agent, token string) prometheus {
 		program = need.Program(t, "prometheus", "prometheus")
 	}
 
-	page, err := os.ReadFile("../docs/integrations.md")
-	block := regexp.MustCompile("(?s)```yaml\n(scrape_configs:.*?)```").FindSubmatch(page)
+	page, err := os.ReadFile("doc.go")
+	block := regexp.MustCompile(`//\tscrape_configs:\n(//\t.*\n)+`).Find(page)
 	if block == nil {
-		t.Fatal("the page has no configuration:", err)
+		t.Fatal("doc.go has no configuration:", err)
 	}
 
 	dir := t.TempDir()
-	config := "global: {scrape_interval: 1s}\n" + string(block[1])
+	config := "global: {scrape_interval: 1s}\n" + strings.ReplaceAll(string(block), "//\t", "")
 	for documented, here := range map[string]string{
 		"http://10.0.0.1:2033/prometheus-sd/api": agent + "/prometheus-sd/api?timeout=500ms",
 		"refresh_interval: 15s":                  "refresh_interval: 1s",

@@ -13,7 +13,7 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// serve is the code of docs/integrations.md. The replicas of TestPebble run it.
+// serve shows how a program uses the storage. The replicas of TestPebble run it.
 func serve(ctx context.Context, node *kith.Node, secret []byte, port80, port443 net.Listener, site http.Handler) error {
 	keyring, err := kv.NewKeyring(secret) // 32 random bytes, the same on all replicas
 	if err != nil {

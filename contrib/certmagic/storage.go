@@ -1,13 +1,3 @@
-// Package kithcertmagic stores the certificates and ACME accounts of certmagic in a kith cluster.
-// All replicas of a program share them, encrypted, and only one orders each certificate.
-//
-//	keyring, err := kv.NewKeyring(secret)
-//	...
-//	storage, err := kithcertmagic.New(node, keyring)
-//	...
-//	certmagic.Default.Storage = storage
-//
-// See docs/integrations.md in kith's repository.
 package kithcertmagic
 
 import (

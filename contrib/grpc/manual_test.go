@@ -17,7 +17,7 @@ import (
 	"github.com/kith-go/kith/service"
 )
 
-// The first two functions are the code of docs/integrations.md.
+// The first two functions show how a server and a client use the package.
 
 func serveUntil(ctx context.Context, node *kith.Node, server *grpc.Server, ln net.Listener) error {
 	go server.Serve(ln)

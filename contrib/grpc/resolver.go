@@ -1,12 +1,3 @@
-// Package kithgrpc lets gRPC clients call the services that are registered in a kith cluster.
-//
-//	conn, err := grpc.NewClient("kith:///api",
-//		grpc.WithResolvers(kithgrpc.NewResolver(node.Services())),
-//		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
-//		grpc.WithTransportCredentials(credentials),
-//	)
-//
-// Servers need nothing from this package: they register their addresses with package service.
 package kithgrpc
 
 import (

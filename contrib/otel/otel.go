@@ -5,8 +5,26 @@
 //	node, err := kith.Start(ctx, config)
 //
 // Each request gets a client span on the node that sends it, and a server span on the node that
-// handles it. A handler's context has the server span. docs/integrations.md in kith's repository
-// lists their names and attributes.
+// handles it. That includes functions and calls of shards. A handler's context has the server span,
+// so pass it on to further calls. Send has only a server span. Keys, locks, publications and streams
+// have none.
+//
+// Nodes without [Instrument], such as agents, pass on the W3C trace context, also from HTTP, but no
+// baggage.
+//
+// # Attributes
+//
+//   - rpc.method: the subject, the function or "kith/shards/SET". It is also the name of the span.
+//   - server.address, client.address: the other node.
+//   - kith.shard.set, kith.shard.key: the set, and 256 bytes of the key.
+//   - error.type: the code from transport.Coded, or one of error, panic, timeout, no_handler,
+//     no_owner, no_peer, unreachable, peer_restarted, overloaded, too_large and closed.
+//   - kith.outcome: after an error, "done", "not done" or "unknown".
+//   - kith.canceled: true after a cancellation, which is no error.
+//
+// If the handler or the peer does not exist, the method is "_OTHER", the span is named "kith", and
+// rpc.method_original has the subject. The same applies to other calls that fail without an answer
+// from a handler, after the first 256 different subjects.
 package kithotel
 
 import (

@@ -131,7 +131,6 @@ func TestFragments(t *testing.T) {
 		if strings.HasPrefix(b.text, "package ") || // a program
 			strings.HasPrefix(b.name, "web-services.md:") || // see TestWebServicesPage
 			strings.HasPrefix(b.name, "development.md:") || // an excerpt of kith
-			strings.HasPrefix(b.name, "integrations.md:") || // see TestIntegrationsPage
 			strings.HasPrefix(b.name, "testing.md:") { // see TestTestingPage
 			continue
 		}

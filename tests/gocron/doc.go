@@ -1,3 +1,4 @@
-// Package gocron runs the recipe for gocron of docs/integrations.md. It has tests only, and is a
-// module of its own so that kith does not require gocron.
+// Package gocron tests a recipe that runs the jobs of go-co-op/gocron on one replica. The recipe is
+// in manual_test.go. The package has tests only, and is a module of its own so that kith does not
+// require gocron.
 package gocron

@@ -21,7 +21,11 @@ func (e *elector) IsLeader(context.Context) error {
 	return nil
 }
 
-// schedule runs task each minute on one replica, until ctx or the node ends.
+// schedule runs task each minute on one replica, until ctx or the node ends. Call it on every replica.
+//
+// While the group has no leader, the task does not run. A run can repeat or overlap when the leader
+// changes. Do not build gocron's Locker on a lock: a short job releases the lock before a replica
+// with a later clock asks, and so runs twice.
 func schedule(ctx context.Context, node *kith.Node, task func()) error {
 	e := new(elector)
 	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(e))
