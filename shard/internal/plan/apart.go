@@ -7,45 +7,45 @@ import (
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-// withheld stands in for the owner of a shard that must get none, while place runs.
+// withheld stands in for the owner of a shard that must get none, while an assigner runs.
 const withheld = -2
 
-// suspectLoad is what placeSuspects has given a worker.
+// suspectLoad is what assignSuspects has given a worker.
 type suspectLoad struct{ count, limit int }
 
 func (l suspectLoad) admits(s rules.Suspect) bool {
 	return l.count < min(cmp.Or(l.limit, s.Limit), s.Limit)
 }
 
-// placeSuspects chooses the workers of the suspects. Those of trials go into owners, so that they
+// assignSuspects chooses the workers of the suspects. Those of trials go into owners, so that they
 // displace no other shard. The others become fixed, and count in the balance.
-func (p placement) placeSuspects(owners []int, fixed []bool) {
-	for _, s := range p.verdict.Suspects {
+func (a assigner) assignSuspects(owners []int, fixed []bool) {
+	for _, s := range a.verdict.Suspects {
 		fixed[s.Index] = false
 	}
 
 	// A worker has room unless it is full of shards that balance cannot move.
-	counts, held := countOwned(len(p.workers), owners), countOwned(len(p.workers), p.holders)
-	for i, holder := range p.holders {
+	counts, held := countOwned(len(a.workers), owners), countOwned(len(a.workers), a.holders)
+	for i, holder := range a.holders {
 		if fixed[i] && owners[i] == none {
 			counts[holder]++
 		}
 	}
 
-	loads := make([]suspectLoad, len(p.workers))
-	takes := func(w int) bool { return slices.Contains(p.takers, w) && p.workers[w].hasRoom(counts[w]) }
+	loads := make([]suspectLoad, len(a.workers))
+	takes := func(w int) bool { return slices.Contains(a.takers, w) && a.workers[w].hasRoom(counts[w]) }
 	give := func(s rules.Suspect, w int) {
 		loads[w] = suspectLoad{loads[w].count + 1, min(cmp.Or(loads[w].limit, s.Limit), s.Limit)}
 		counts[w]++
-		p.current.owners[s.Index], fixed[s.Index] = w, true
+		a.current.owners[s.Index], fixed[s.Index] = w, true
 		if s.Trial {
 			owners[s.Index] = w
 		}
 	}
 
 	var rest []rules.Suspect
-	for _, s := range p.verdict.Suspects {
-		switch w := p.current.owners[s.Index]; {
+	for _, s := range a.verdict.Suspects {
+		switch w := a.current.owners[s.Index]; {
 		case owners[s.Index] != none:
 		case takes(w) && loads[w].admits(s):
 			give(s, w)
@@ -55,23 +55,23 @@ func (p placement) placeSuspects(owners []int, fixed []bool) {
 	}
 
 	for _, s := range rest {
-		choices := slices.DeleteFunc(slices.Clone(p.takers), func(w int) bool { return !takes(w) })
+		choices := slices.DeleteFunc(slices.Clone(a.takers), func(w int) bool { return !takes(w) })
 		if len(choices) == 0 {
 			continue
 		}
 
 		// The nodes that have died with it may be the cause, so all others come first.
-		died := func(w int) bool { return slices.Contains(s.Avoid, p.workers[w].node) }
+		died := func(w int) bool { return slices.Contains(s.Avoid, a.workers[w].node) }
 		cost := func(w int) []int {
-			chosen := cmp.Or(p.workers[w].run, p.workers[w].id) == s.On
+			chosen := cmp.Or(a.workers[w].run, a.workers[w].id) == s.On
 			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), oneIf(!chosen), loads[w].count, held[w], -w}
 		}
-		switch best := slices.MinFunc(choices, func(a, b int) int { return slices.Compare(cost(a), cost(b)) }); {
+		switch best := slices.MinFunc(choices, func(x, y int) int { return slices.Compare(cost(x), cost(y)) }); {
 		case loads[best].admits(s):
 			give(s, best)
-		case takes(p.holders[s.Index]): // a suspicion stops no shard
-			give(s, p.holders[s.Index])
-		case s.Waits && (s.Trial || died(best)) && p.holders[s.Index] == none:
+		case takes(a.holders[s.Index]): // a suspicion stops no shard
+			give(s, a.holders[s.Index])
+		case s.Waits && (s.Trial || died(best)) && a.holders[s.Index] == none:
 			owners[s.Index] = withheld
 		default:
 			give(s, best)

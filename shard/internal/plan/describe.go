@@ -12,17 +12,17 @@ import (
 // maxCauses is how many workers the cause of a plan names.
 const maxCauses = 4
 
-// describeUnplaced says why a plan gives shards no owner, "" if all have one or are in quarantine.
-func describeUnplaced(p *record.Plan) string {
-	unplaced, suspects := 0, 0
+// describeUnassigned says why a plan gives shards no owner, "" if all have one or are in quarantine.
+func describeUnassigned(p *record.Plan) string {
+	ownerless, suspects := 0, 0
 	for i := range p.Owners {
 		if owner, _ := p.Of(i); owner == 0 && !p.Ledger.IsQuarantined(i) {
-			unplaced++
+			ownerless++
 			suspects += oneIf(p.Apart.Has(i))
 		}
 	}
 
-	switch unplaced {
+	switch ownerless {
 	case 0:
 		return ""
 	case suspects:
@@ -33,7 +33,7 @@ func describeUnplaced(p *record.Plan) string {
 	if slices.ContainsFunc(p.Workers, func(w record.PlanWorker) bool { return w.Standing == record.Drained }) {
 		remedy = "start more workers, or use `kith shards undrain`"
 	}
-	return fmt.Sprintf("no worker has room for %s: %s", phrase.Count(unplaced, "shard"), remedy)
+	return fmt.Sprintf("no worker has room for %s: %s", phrase.Count(ownerless, "shard"), remedy)
 }
 
 // describeChange names the workers that only one of two plans has, or that they treat differently.

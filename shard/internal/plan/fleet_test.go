@@ -30,7 +30,7 @@ type scenario struct {
 
 const fleetTick, fleetRestart = 500 * time.Millisecond, 2 * time.Second
 
-// fleet runs the rules and the placement without a cluster. Shards move and load at once.
+// fleet runs the rules and the assignment without a cluster. Shards move and load at once.
 type fleet struct {
 	scenario
 	chance  *rand.Rand
@@ -189,7 +189,7 @@ func (f *fleet) replan(losses []rules.Loss) {
 		}
 		c.Locks[index] = []*state.Slot{{Member: "#" + strconv.FormatUint(owner, 10)}}
 	}
-	f.plan, f.reviewed = makePlan("jobs", c, placement{workers: eligible, verdict: verdict}, before), f.now
+	f.plan, f.reviewed = makePlan("jobs", c, assigner{workers: eligible, verdict: verdict}, before), f.now
 	f.quarantined = f.quarantined.Union(verdict.Withheld)
 
 	for index := range f.shards {

@@ -8,11 +8,11 @@ import (
 
 // makePlan returns a plan that starts from the locks as they are. input has the workers, the verdict
 // and spread. before may be nil.
-func makePlan(set string, c record.Content, input placement, before *record.Plan) *record.Plan {
+func makePlan(set string, c record.Content, input assigner, before *record.Plan) *record.Plan {
 	workers := input.workers
 	input.takers, input.tries = takers(set, workers), trials(before, workers)
 	input.holders, input.current = locate(c, input, before)
-	next := input.place()
+	next := input.run()
 
 	p := &record.Plan{Revision: c.Revision, Time: c.Time, Owners: next.owners, Successors: next.successors}
 	p.Ledger, p.Apart = input.verdict.Ledger, input.verdict.Apart()
@@ -45,14 +45,14 @@ func makePlan(set string, c record.Content, input placement, before *record.Plan
 	return p
 }
 
-// locate returns the fields holders and current of a placement.
-func locate(c record.Content, p placement, before *record.Plan) (holders []int, current assignment) {
+// locate returns the fields holders and current of an assigner.
+func locate(c record.Content, a assigner, before *record.Plan) (holders []int, current assignment) {
 	indexOf, takerIndexOf := make(map[uint64]int), make(map[uint64]int)
-	for i, w := range p.workers {
+	for i, w := range a.workers {
 		indexOf[w.id] = i
 	}
-	for _, i := range p.takers {
-		takerIndexOf[p.workers[i].id] = i
+	for _, i := range a.takers {
+		takerIndexOf[a.workers[i].id] = i
 	}
 
 	holders, current = slices.Repeat([]int{none}, len(c.Locks)), unassigned(len(c.Locks))
@@ -64,11 +64,11 @@ func locate(c record.Content, p placement, before *record.Plan) (holders []int, 
 		// it has failed may only not have left yet.
 		ids = ids[:0]
 		for position, slot := range slots {
-			if w, ok := indexOf[record.WorkerOf(slot)]; ok && !p.workers[w].failed.Has(i) {
-				ids = append(ids, p.workers[w].id)
+			if w, ok := indexOf[record.WorkerOf(slot)]; ok && !a.workers[w].failed.Has(i) {
+				ids = append(ids, a.workers[w].id)
 				// A failing worker does not keep a shard that has only just reached it.
 				_, takes := takerIndexOf[record.WorkerOf(slot)]
-				if position == 0 && (takes || p.workers[w].standing != record.Failing || len(slot.Data) > 0) {
+				if position == 0 && (takes || a.workers[w].standing != record.Failing || len(slot.Data) > 0) {
 					holders[i] = w
 				}
 			}
@@ -77,8 +77,8 @@ func locate(c record.Content, p placement, before *record.Plan) (holders []int, 
 
 		// A shard in the ledger stays with its holder, but its move is not called off. The news could
 		// come too late, and then plan and shard would keep changing places.
-		if w, ok := indexOf[owner]; ok && w != holders[i] && p.verdict.Ledger.Find(i) != nil {
-			if planned := p.workers[w]; planned.standing == record.Good && !planned.failed.Has(i) {
+		if w, ok := indexOf[owner]; ok && w != holders[i] && a.verdict.Ledger.Find(i) != nil {
+			if planned := a.workers[w]; planned.standing == record.Good && !planned.failed.Has(i) {
 				holders[i], ids = none, slices.Insert(ids, 0, owner)
 			}
 		}

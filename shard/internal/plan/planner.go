@@ -134,13 +134,13 @@ func (p *Planner) Make(d Decision, in Input, now time.Time) (next *record.Plan, 
 	verdict := rules.JudgeShards(in.setFacts(v, d.last))
 	if !d.reviews || !reflect.DeepEqual(verdict, p.verdict) {
 		spread := v.count < 2*len(workers) && in.RunningSets >= manySets
-		made := makePlan(in.Set, in.Content, placement{workers: workers, verdict: verdict, spread: spread}, d.last)
+		made := makePlan(in.Set, in.Content, assigner{workers: workers, verdict: verdict, spread: spread}, d.last)
 		in.trimLedger(made)
 		if !made.IsLike(v.plan) {
 			next = made
 		}
 
-		p.basis, p.verdict, p.blocked = workers, verdict, describeUnplaced(made)
+		p.basis, p.verdict, p.blocked = workers, verdict, describeUnassigned(made)
 		d.waits = d.roster.admitsAt // the other new workers are in the plan
 	}
 

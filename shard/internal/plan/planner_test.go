@@ -17,7 +17,7 @@ func planAlone(l record.Ledger, valueBytes uint64) *record.Plan {
 	c.Workers, c.ValueBytes = []*state.Slot{{Token: 1, Revision: 1, Data: record.Encode(self)}}, valueBytes
 
 	workers := []candidate{{id: 1, node: self.Node, weight: 1}}
-	last := makePlan("jobs", c, placement{workers: workers, verdict: rules.ShardVerdict{Ledger: l}}, nil)
+	last := makePlan("jobs", c, assigner{workers: workers, verdict: rules.ShardVerdict{Ledger: l}}, nil)
 	v := NewView(1, self.Node, self.Count).WithMembers(c.Workers, now).WithPlan(last)
 
 	var p Planner

@@ -13,7 +13,7 @@ import (
 // roster has the workers that a plan would have at one moment, compared with those of the present plan.
 type roster struct {
 	members []record.Member
-	all     []candidate // the same, for a placement
+	all     []candidate // the same, for an assigner
 	kept    []candidate // those of the present plan
 	lost    bool        // that plan also has others
 

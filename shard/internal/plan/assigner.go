@@ -55,8 +55,9 @@ func takers(set string, workers []candidate) []int {
 	return indexes
 }
 
-// placement is the input of place. Workers are indexes into workers, or none.
-type placement struct {
+// assigner has the input from which run makes an assignment. Workers are indexes into workers, or
+// none.
+type assigner struct {
 	workers []candidate
 	takers  []int
 	verdict rules.ShardVerdict
@@ -66,45 +67,45 @@ type placement struct {
 	holders []int
 	current assignment
 
-	tries  []int // for each worker, the shard of its trial, or none; place fills in new trials
+	tries  []int // for each worker, the shard of its trial, or none; run fills in new trials
 	spread bool  // see constraints
 }
 
-// place returns the owner and the successor of each shard. It has no effects other than on p.tries
-// and p.current.
+// run returns the owner and the successor of each shard. It has no effects other than on a.tries
+// and a.current.
 //
 // The takers get balanced shares of all shards but those that run on failing workers, those of
 // trials, and those that have failed on a taker. These last ones go from taker to taker until they
 // run, and must not displace others each time. What the takers have no room for stays where it is,
 // or goes to any worker that is not drained, or gets no owner.
-func (p placement) place() assignment {
-	next := unassigned(len(p.holders))
-	healthy := len(p.takers) > 0 && p.workers[p.takers[0]].standing == record.Good
+func (a assigner) run() assignment {
+	next := unassigned(len(a.holders))
+	healthy := len(a.takers) > 0 && a.workers[a.takers[0]].standing == record.Good
 
-	for i := range p.verdict.Withheld.All() {
+	for i := range a.verdict.Withheld.All() {
 		next.owners[i] = withheld
 	}
 
 	var failed record.Bitmap
-	p.keepOnOthers(next.owners, healthy)
+	a.keepOnOthers(next.owners, healthy)
 	if healthy {
-		failed = p.failedOnTakers()
-		p.beginTrials(next.owners, failed)
-		p.keepFailed(next.owners, failed)
+		failed = a.failedOnTakers()
+		a.beginTrials(next.owners, failed)
+		a.keepFailed(next.owners, failed)
 	}
 
-	fixed := p.fixed(healthy)
-	p.placeSuspects(next.owners, fixed)
-	p.balance(next, failed, fixed)
-	p.placeFailed(next.owners, failed)
-	p.placeRest(next.owners)
+	fixed := a.fixed(healthy)
+	a.assignSuspects(next.owners, fixed)
+	a.balance(next, failed, fixed)
+	a.assignFailed(next.owners, failed)
+	a.assignRest(next.owners)
 
 	for i, owner := range next.owners {
 		next.owners[i] = max(owner, none)
 	}
-	p.completeSuccessors(next, failed)
-	p.preferFaster(next)
-	for i := range p.verdict.Apart().All() {
+	a.completeSuccessors(next, failed)
+	a.preferFaster(next)
+	for i := range a.verdict.Apart().All() {
 		next.successors[i] = none
 	}
 	return next
@@ -112,22 +113,22 @@ func (p placement) place() assignment {
 
 // fixed returns the shards that the balance must leave on their takers: all while a move is unsafe,
 // and otherwise those that load slowly, or have failed and not yet run well.
-func (p placement) fixed(healthy bool) []bool {
-	fixed := make([]bool, len(p.holders))
-	for i, holder := range p.holders {
-		if holder != none && holder == p.current.owners[i] {
-			fixed[i] = !healthy || p.verdict.Hold || p.workers[holder].slow.Has(i) || p.verdict.Ledger.Find(i) != nil
+func (a assigner) fixed(healthy bool) []bool {
+	fixed := make([]bool, len(a.holders))
+	for i, holder := range a.holders {
+		if holder != none && holder == a.current.owners[i] {
+			fixed[i] = !healthy || a.verdict.Hold || a.workers[holder].slow.Has(i) || a.verdict.Ledger.Find(i) != nil
 		}
 	}
 	return fixed
 }
 
 // preferFaster makes the taker that has loaded a slow shard fastest its successor.
-func (p placement) preferFaster(next assignment) {
-	counts, best := countOwned(len(p.workers), next.owners), make(map[int]time.Duration)
-	for _, w := range p.takers {
-		for i, took := range p.workers[w].took {
-			if fastest, ok := best[i]; (!ok || took < fastest) && next.owners[i] != none && next.owners[i] != w && p.workers[w].hasRoom(counts[w]) {
+func (a assigner) preferFaster(next assignment) {
+	counts, best := countOwned(len(a.workers), next.owners), make(map[int]time.Duration)
+	for _, w := range a.takers {
+		for i, took := range a.workers[w].took {
+			if fastest, ok := best[i]; (!ok || took < fastest) && next.owners[i] != none && next.owners[i] != w && a.workers[w].hasRoom(counts[w]) {
 				best[i], next.successors[i] = took, w
 			}
 		}
@@ -140,17 +141,17 @@ func unassigned(count int) assignment {
 
 // keepOnOthers leaves workers that are not takers what they keep: the failing and the untried ones
 // the shards that they run or try, and the drained ones theirs while a move is unsafe.
-func (p placement) keepOnOthers(owners []int, healthy bool) {
-	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || p.verdict.Hold}
-	for i, holder := range p.holders {
-		if owners[i] == none && holder != none && keeps[p.workers[holder].standing] {
+func (a assigner) keepOnOthers(owners []int, healthy bool) {
+	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || a.verdict.Hold}
+	for i, holder := range a.holders {
+		if owners[i] == none && holder != none && keeps[a.workers[holder].standing] {
 			owners[i] = holder
 		}
 	}
 
-	for w, i := range p.tries {
+	for w, i := range a.tries {
 		if i != none && owners[i] == withheld {
-			p.tries[w] = none
+			a.tries[w] = none
 		} else if i != none && healthy {
 			owners[i] = w
 		}
@@ -159,19 +160,19 @@ func (p placement) keepOnOthers(owners []int, healthy bool) {
 
 // beginTrials gives a shard to each worker that asks for a trial and has none yet. It prefers one
 // that has no owner anyway, then one that has not failed there. Each trial takes another.
-func (p placement) beginTrials(owners []int, failed record.Bitmap) {
-	counts, spared := countOwned(len(p.workers), owners), p.verdict.Apart()
+func (a assigner) beginTrials(owners []int, failed record.Bitmap) {
+	counts, spared := countOwned(len(a.workers), owners), a.verdict.Apart()
 	keepsOne := make(map[int]bool)
-	for i, w := range p.holders {
-		if w != none && (p.verdict.Hold || p.workers[w].slow.Has(i) || p.workers[w].lends && !keepsOne[w]) {
+	for i, w := range a.holders {
+		if w != none && (a.verdict.Hold || a.workers[w].slow.Has(i) || a.workers[w].lends && !keepsOne[w]) {
 			spared, keepsOne[w] = spared.With(i), true
 		}
 	}
 
-	for w, c := range p.workers {
+	for w, c := range a.workers {
 		// A worker may need no trial once it learns that its shard is in quarantine.
-		excused := slices.ContainsFunc(slices.Collect(c.blamed.All()), p.verdict.Ledger.IsQuarantined)
-		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) || excused {
+		excused := slices.ContainsFunc(slices.Collect(c.blamed.All()), a.verdict.Ledger.IsQuarantined)
+		if c.trial == 0 || a.tries[w] != none || !c.hasRoom(counts[w]) || excused {
 			continue
 		}
 
@@ -186,33 +187,33 @@ func (p placement) beginTrials(owners []int, failed record.Bitmap) {
 				cost = 4
 			case c.failed.Has(i):
 				cost = 3
-			case p.current.owners[i] != none:
+			case a.current.owners[i] != none:
 				cost = 2
 			}
 
-			if p.tries[w] == none || cost < bestCost {
-				p.tries[w], bestCost = i, cost
+			if a.tries[w] == none || cost < bestCost {
+				a.tries[w], bestCost = i, cost
 			}
 		}
 
-		if i := p.tries[w]; i != none {
+		if i := a.tries[w]; i != none {
 			owners[i] = w
 		}
 	}
 }
 
 // failedOnTakers returns the shards that have failed on any taker.
-func (p placement) failedOnTakers() (failed record.Bitmap) {
-	for _, w := range p.takers {
-		failed = failed.Union(p.workers[w].failed)
+func (a assigner) failedOnTakers() (failed record.Bitmap) {
+	for _, w := range a.takers {
+		failed = failed.Union(a.workers[w].failed)
 	}
 	return failed
 }
 
 // keepFailed leaves the takers the shards that have failed on another one.
-func (p placement) keepFailed(owners []int, failed record.Bitmap) {
-	for i, holder := range p.holders {
-		if owners[i] == none && failed.Has(i) && holder != none && p.workers[holder].standing == record.Good {
+func (a assigner) keepFailed(owners []int, failed record.Bitmap) {
+	for i, holder := range a.holders {
+		if owners[i] == none && failed.Has(i) && holder != none && a.workers[holder].standing == record.Good {
 			owners[i] = holder
 		}
 	}
@@ -220,33 +221,33 @@ func (p placement) keepFailed(owners []int, failed record.Bitmap) {
 
 // balance divides the shards that have no owner in next among the takers, except for those in
 // failed.
-func (p placement) balance(next assignment, failed record.Bitmap, fixed []bool) {
-	if len(p.takers) == 0 {
+func (a assigner) balance(next assignment, failed record.Bitmap, fixed []bool) {
+	if len(a.takers) == 0 {
 		return
 	}
 
-	c, counts := constraints{spread: p.spread}, countOwned(len(p.workers), next.owners)
+	c, counts := constraints{spread: a.spread}, countOwned(len(a.workers), next.owners)
 	var weights []int
 	takerOf := map[int]int{none: none}
-	for t, w := range p.takers {
-		room := max(cmp.Or(p.workers[w].limit, record.MaxCount)-counts[w], 0)
-		weights, c.limits = append(weights, p.workers[w].weight), append(c.limits, room)
-		c.zones = append(c.zones, p.workers[w].zone)
+	for t, w := range a.takers {
+		room := max(cmp.Or(a.workers[w].limit, record.MaxCount)-counts[w], 0)
+		weights, c.limits = append(weights, a.workers[w].weight), append(c.limits, room)
+		c.zones = append(c.zones, a.workers[w].zone)
 		takerOf[w] = t
 	}
 
 	var shards []int
 	var current assignment
 	away := 0
-	for i, owner := range p.current.owners {
+	for i, owner := range a.current.owners {
 		if w := next.owners[i]; w != none || failed.Has(i) {
-			away += oneIf(w < 0 || p.workers[w].standing == record.Good || p.tries[w] == i)
+			away += oneIf(w < 0 || a.workers[w].standing == record.Good || a.tries[w] == i)
 			continue
 		}
 
 		shards, c.fixed = append(shards, i), append(c.fixed, fixed[i])
 		current.owners = append(current.owners, takerOf[owner])
-		current.successors = append(current.successors, takerOf[p.current.successors[i]])
+		current.successors = append(current.successors, takerOf[a.current.successors[i]])
 	}
 
 	// Shards that fail or are on trial leave a gap, so that no other moves to fill it.
@@ -256,18 +257,18 @@ func (p placement) balance(next assignment, failed record.Bitmap, fixed []bool) 
 	result := assign(weights, c, current)
 	for n, i := range shards {
 		if t := result.owners[n]; t != none {
-			next.owners[i] = p.takers[t]
+			next.owners[i] = a.takers[t]
 		}
 		if t := result.successors[n]; t != none {
-			next.successors[i] = p.takers[t]
+			next.successors[i] = a.takers[t]
 		}
 	}
 }
 
-// placeFailed gives each shard that has failed to a taker on which it has not, if there is one.
+// assignFailed gives each shard that has failed to a taker on which it has not, if there is one.
 // Otherwise it stays with its taker, whose pauses keep growing.
-func (p placement) placeFailed(owners []int, failed record.Bitmap) {
-	counts := countOwned(len(p.workers), owners)
+func (a assigner) assignFailed(owners []int, failed record.Bitmap) {
+	counts := countOwned(len(a.workers), owners)
 	for i := range owners {
 		if owners[i] != none || !failed.Has(i) {
 			continue
@@ -275,16 +276,16 @@ func (p placement) placeFailed(owners []int, failed record.Bitmap) {
 
 		cost := func(w int) int {
 			cost := counts[w] + 1
-			if w == p.current.owners[i] {
+			if w == a.current.owners[i] {
 				cost = 0
 			}
-			if p.workers[w].failed.Has(i) {
+			if a.workers[w].failed.Has(i) {
 				cost += 2 * record.MaxCount
 			}
 			return cost
 		}
-		for _, w := range p.takers {
-			if p.workers[w].hasRoom(counts[w]) && (owners[i] == none || cost(w) < cost(owners[i])) {
+		for _, w := range a.takers {
+			if a.workers[w].hasRoom(counts[w]) && (owners[i] == none || cost(w) < cost(owners[i])) {
 				owners[i] = w
 			}
 		}
@@ -295,11 +296,11 @@ func (p placement) placeFailed(owners []int, failed record.Bitmap) {
 	}
 }
 
-// placeRest finds owners for the shards for which the takers have no room.
-func (p placement) placeRest(owners []int) {
-	counts := countOwned(len(p.workers), owners)
-	for i, holder := range p.holders {
-		if owners[i] == none && holder != none && p.workers[holder].hasRoom(counts[holder]) {
+// assignRest finds owners for the shards for which the takers have no room.
+func (a assigner) assignRest(owners []int) {
+	counts := countOwned(len(a.workers), owners)
+	for i, holder := range a.holders {
+		if owners[i] == none && holder != none && a.workers[holder].hasRoom(counts[holder]) {
 			owners[i] = holder
 			counts[holder]++
 		}
@@ -310,8 +311,8 @@ func (p placement) placeRest(owners []int) {
 			continue
 		}
 
-		for n := range p.workers {
-			if w := (i + n) % len(p.workers); p.workers[w].standing != record.Drained && p.workers[w].hasRoom(counts[w]) {
+		for n := range a.workers {
+			if w := (i + n) % len(a.workers); a.workers[w].standing != record.Drained && a.workers[w].hasRoom(counts[w]) {
 				owners[i] = w
 				counts[w]++
 				break
@@ -320,23 +321,23 @@ func (p placement) placeRest(owners []int) {
 	}
 }
 
-// completeSuccessors chooses the successors of the shards that balance has not placed: takers on
+// completeSuccessors chooses the successors of the shards that balance has not assigned: takers on
 // which they have not failed, in another zone if possible. The former owner of a shard that is on
 // trial takes it back.
-func (p placement) completeSuccessors(next assignment, failed record.Bitmap) {
-	counts := countOwned(len(p.workers), next.owners)
+func (a assigner) completeSuccessors(next assignment, failed record.Bitmap) {
+	counts := countOwned(len(a.workers), next.owners)
 	for i, owner := range next.owners {
-		if owner == none || next.successors[i] != none || !failed.Has(i) && slices.Contains(p.takers, owner) {
+		if owner == none || next.successors[i] != none || !failed.Has(i) && slices.Contains(a.takers, owner) {
 			continue
 		}
 
 		fits := func(w int) bool {
-			return w != none && w != owner && !p.workers[w].failed.Has(i) && p.workers[w].hasRoom(counts[w])
+			return w != none && w != owner && !a.workers[w].failed.Has(i) && a.workers[w].hasRoom(counts[w])
 		}
-		at := i % max(len(p.takers), 1)
-		choices := slices.Concat([]int{p.current.owners[i], p.current.successors[i]}, p.takers[at:], p.takers[:at])
-		n := slices.IndexFunc(choices, func(w int) bool { return fits(w) && !sameZone(p.workers[w], p.workers[owner]) })
-		if takesBack := p.tries[owner] == i && fits(choices[0]); n < 0 || takesBack {
+		at := i % max(len(a.takers), 1)
+		choices := slices.Concat([]int{a.current.owners[i], a.current.successors[i]}, a.takers[at:], a.takers[:at])
+		n := slices.IndexFunc(choices, func(w int) bool { return fits(w) && !sameZone(a.workers[w], a.workers[owner]) })
+		if takesBack := a.tries[owner] == i && fits(choices[0]); n < 0 || takesBack {
 			n = slices.IndexFunc(choices, fits)
 		}
 		if n >= 0 {

@@ -68,7 +68,7 @@ func TestPlansRespectTheWorkers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		workers, c := drawSet(t)
 		v := drawVerdict(t, workers, len(c.Locks))
-		p := makePlan("tenants", c, placement{workers: workers, verdict: v, spread: rapid.Bool().Draw(t, "spread")}, nil)
+		p := makePlan("tenants", c, assigner{workers: workers, verdict: v, spread: rapid.Bool().Draw(t, "spread")}, nil)
 		if record.DecodePlan(&state.Slot{Data: record.EncodeWorker(record.Worker{}, p)}, len(c.Locks)) == nil {
 			t.Fatalf("invalid: %+v", p)
 		}
@@ -121,7 +121,7 @@ func heldBy(ids ...uint64) record.Content {
 
 func TestMoveOfAFailedShardIsNotCalledOff(t *testing.T) {
 	for _, failed := range []record.Bitmap{nil, record.Bitmap{}.With(0)} {
-		input := placement{
+		input := assigner{
 			workers: []candidate{{id: 1, weight: 1}, {id: 2, weight: 1}, {id: 3, weight: 1, failed: failed}},
 			verdict: rules.ShardVerdict{Ledger: record.Ledger{Troubles: []record.Trouble{{Index: 0}}}},
 		}
@@ -152,7 +152,7 @@ func TestQuarantineCostsNoRunningShard(t *testing.T) {
 			"trial": {Suspects: []rules.Suspect{{Index: 0, Limit: 1, Waits: true, Trial: true}}},
 		} {
 			v.Ledger.Troubles = []record.Trouble{{Index: 0, Quarantine: record.Quarantine{Cause: "poison"}}}
-			if owner, _ := makePlan("tenants", heldBy(0, 1), placement{workers: workers, verdict: v}, nil).Of(1); owner != 1 {
+			if owner, _ := makePlan("tenants", heldBy(0, 1), assigner{workers: workers, verdict: v}, nil).Of(1); owner != 1 {
 				t.Errorf("%v after the failure, in the %s: the sound shard moves to worker %d", since, phase, owner)
 			}
 		}
