@@ -17,164 +17,169 @@ import (
 	"github.com/kith-go/kith/transport/zmtp"
 )
 
-// Config configures a node. With the zero value everything comes from the peers file; without
-// one the node is standalone: a cluster of one on loopback, in memory. [Start] copies it.
+// Config configures a node. Most programs set only a few fields:
+//
+//   - Dir: where the node keeps its state.
+//   - Logger: by default, the node logs only warnings and errors.
+//   - NoBootstrap: set it once the cluster exists, so that no second one can form.
+//   - Name: only if the node cannot find its entry in the peers list, as behind NAT.
+//
+// The peers list comes from the file $PEERS_PATH, from a peers.json in a directory such as /etc, or
+// from the server at $PEERS_SYNC_URL. With the zero Config and no list, the node is standalone: a
+// cluster of one on loopback, in memory. [Start] copies the Config.
+//
+// The other fields, by subject:
+//
+//   - The peers list: PID, PeersPath, Peers, WritePeers, ForgetAfter.
+//   - Without a peers file: Join, Expect, Observer, Standalone, StandaloneUntilListed.
+//   - Addresses: JoinPort, Advertise, Bind.
+//   - Security: Cluster, Key, Insecure.
+//   - Labels: Zone, Tags.
+//   - Messages and operation: Messages, Backups, Problems, DrainTimeout.
+//   - Failure detection: Timing, ElectionTimeout, SessionTTL, LongestSessionTTL, NoCrashDetection,
+//     RefusalMeansCrash.
+//   - Voters: ReplaceAfter, BootstrapVoters.
+//   - Tests: Network, Simulation.
+//
+// docs/reference/setup.md explains how a node finds its list, key, entry and state.
 type Config struct {
-	// Name is this node's name in the peers list. If it is empty, PID identifies the node. If that
-	// is 0 too, the node looks for its entry by these, in order: Advertise, this host's name as the
-	// entry's hostname, one of its IP addresses, the node's name in its last run, and this host's name
-	// as the entry's name. A standalone node is named after the host by default.
+	// Name is this node's name in the peers list. If Name and PID are unset, the node finds its
+	// entry by Advertise, or by this machine's host name and IP addresses. A node without a list is
+	// named after the host by default.
 	Name string
-	// PID is this node's precedence ID in the peers list, not a process ID; see Name.
+	// PID is this node's precedence ID in the peers list, not a process ID. It identifies the
+	// node's entry if Name is empty.
 	PID uint32
 
-	// PeersPath is the peers file. If it is empty, package peers searches for one: $PEERS_PATH,
-	// peers.json in the working directory, and so on. The node watches the file. Changes to other
-	// peers take effect immediately, changes to this node's own entry when it restarts.
+	// PeersPath is the peers file. Empty means $PEERS_PATH, else the first peers.json in
+	// [peers.SearchPaths]. The node watches the file. Changes to other peers apply at once, and
+	// changes to this node's entry apply when it restarts.
 	PeersPath string
 	// Peers is the list itself, instead of a file. [Node.SetPeers] replaces it.
 	Peers *peers.Peers
 
-	// Join is the address of the control port of any member, HOST:PORT, or several with commas, for
-	// a new machine that has no peers file. All addresses of a host name are tried, and one answer
-	// is enough. The member adds this node to the list of the whole cluster, under Name and with the
-	// address from which it connects, and the node takes part like every other one. Without Name it
-	// gets the host's name, and keeps that as long as it has its state directory. Later starts need
-	// no answer from there, nor Join: the node remembers the list. A node that was removed from the
-	// cluster is added again when it starts. A list grows to [MaxPeers] nodes in this way.
-	// A start with another Name or Advertise changes the node's entry. So does a start at another IP
-	// address, without a peers file or Advertise. Members that have all moved meet through Join.
+	// Join lets a node without a peers file join a cluster. It is the control address of any
+	// member, HOST:PORT, or several with commas. The node tries all addresses of a host name, and
+	// needs one answer. The member adds the node to the cluster's list, up to [MaxPeers].
 	//
-	// A node that has a list, and no state, also looks for its cluster at these addresses: a
-	// cluster that it finds there wins over the list. If it finds empty nodes with other lists, one
-	// of them forms the cluster, and the others join it. If no node answers, the list applies.
-	// The status and the log warn if an address leads to another cluster.
+	// The node remembers the list and its name, so later starts need no Join. A start adds a removed
+	// node again, and updates its entry if Name or Advertise has changed. Without a peers file or
+	// Advertise, the entry also follows a new IP address. If all members move, they meet through Join.
+	//
+	// A node with a list but no state also asks these addresses, and prefers a cluster that it finds
+	// there. If it finds empty nodes with other lists, one forms the cluster and the others join.
+	// If no node answers, the list applies. The status and the log warn if an address leads to
+	// another cluster.
 	Join string
-	// Expect lets new nodes form a cluster without a peers file. Give all nodes the same Join, with
-	// the addresses of the first nodes, and set Expect to their number:
+	// Expect lets new nodes form a cluster without a peers file. With 0, Join never forms one. Give
+	// all nodes the addresses of the first nodes, and their number:
 	//
 	//	Config{Join: "alpha:7000,bravo:7000,charlie:7000", Expect: 3}
 	//
-	// A node without state asks every address in Join, and joins any cluster that it finds. If
-	// there is none, the nodes form one when all addresses answer and at least Expect nodes have
-	// found each other. Observers do not count. Start blocks until then, or until its context
-	// ends, and logs what is missing. With Expect 0, Join alone never forms a cluster.
+	// The nodes join any cluster that they find there. Otherwise they form one when all addresses
+	// answer and Expect nodes have met; observers do not count. Start blocks until then, or until
+	// its context ends. Set NoBootstrap afterwards, or new nodes can form a second cluster.
 	//
-	// If enough new nodes find only each other, they form a second cluster. To prevent that, set
-	// NoBootstrap once the cluster exists, and avoid a DNS name whose records omit stopped nodes.
+	// The node listens on the control port in Join, unless JoinPort is set. A host name in Join that
+	// matches the node, such as alpha.example.org for alpha, is the default of Advertise. An observer
+	// whose address is in Join needs Expect and JoinPort to answer there.
 	//
-	// The node listens on the control port in Join, unless JoinPort is set. If Join has a host name
-	// that matches the node, such as alpha.example.org for alpha, that is the default of Advertise. An
-	// observer whose address is in Join needs Expect and JoinPort to answer there.
-	//
-	// Remove a stopped member by its name before a new node gets its address. Otherwise the new
-	// node takes the address over or waits; see "A reused address" in docs/reference/nodes.md.
-	//
-	// A node ignores Expect if it is a member already, or has a peers file or a list server.
-	// Its address in a file of WritePeers still follows the machine.
+	// A node ignores Expect if it is already a member, or has a peers file or a list server.
 	Expect int
-	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
-	// the ports of the member that it asks or, on the same machine, the next free ones of the list.
-	// With Expect, the node can take those of a stopped member instead. For an observer, 0 means
-	// ports that the system chooses.
+	// JoinPort is the message port of a node that joins; the control port is 1000 above it. With 0,
+	// the node uses the same ports as the member that it asks or, on that member's machine, the
+	// next ports that are free in the list. With Expect, it can take a stopped member's ports
+	// instead. For an observer, 0 lets the system choose.
 	JoinPort uint16
-	// Advertise is the IP address or host name at which other nodes reach this one, for NAT, load
-	// balancers and pods. It does not change where the node listens. HOST:PORT also names the
-	// control port, in place of JoinPort; forwarded ports must keep their numbers.
+	// Advertise is the IP address or host name at which other nodes reach this one, as behind NAT.
+	// It does not change where the node listens. HOST:PORT also sets the control port, instead of
+	// JoinPort. By default, a node that joins has the address that the member sees, and an observer
+	// has the address from which it connects.
 	//
-	// If it is empty, a node that joins has the address that the member sees, and an observer the
-	// one from which it has connected. A node that has its entry from a peers list needs no
-	// Advertise. There it identifies the entry, or says what the entry's host name stands for, and
-	// Start fails if it contradicts the entry.
-	//
-	// [Status].Problems reports an address that members cannot reach.
+	// A node with a peers list needs no Advertise. If it is set, it identifies the node's entry, or
+	// gives the address of the entry's host name. Start fails if it contradicts the entry.
 	Advertise string
-	// Bind is the one IP address of this machine on which the control port and the message port
-	// listen. If it is empty, 0.0.0.0 or ::, they listen on all addresses, unless the node's entry
-	// is on loopback. A standalone node stays on loopback in any case.
+	// Bind is the one IP address on which the control port and the message port listen. Empty,
+	// 0.0.0.0 and :: mean all addresses, unless the node's entry is on loopback. A standalone node
+	// always stays on loopback.
 	//
-	// For an observer or a node that joins, it is also the default of Advertise. Start fails if the
+	// For an observer or a node that joins, Bind is also the default of Advertise. Start fails if the
 	// node's entry has another address of this machine, or if members on other machines would have to
-	// list it on loopback. The system still chooses the source address of outgoing connections.
+	// list the node on loopback.
 	Bind string
 	// Observer makes this node an observer: it has the whole API and a copy of the state in memory,
-	// but is in no peers list and never votes. It needs no disk and no stable name, only the key and
-	// a contact: Join, or the voters' list in Peers or a peers file. Edits of that list do not apply
-	// to the cluster. Without Name it is named after the host, with a random suffix. PID only orders
-	// it in groups.
+	// but is in no peers list and never votes. It needs only the key, and Join or the voters' list.
+	// Edits of its list do not apply to the cluster. Its default name is the host's name with a
+	// random suffix, and its PID only orders it in groups.
 	//
-	// Start waits until the cluster exists, as long as its context allows. It fails if a member's
-	// release is too old for observers, which need feature level 2. Dir, BootstrapVoters, WritePeers
-	// and Standalone must not be set, and Name must not be in the list.
+	// Start blocks until the cluster exists, or until its context ends. It fails if a member is below
+	// feature level 2, if Name is in the list, or if Dir, BootstrapVoters, WritePeers or Standalone
+	// is set.
 	Observer bool
-	// WritePeers makes the node write the list that the cluster has agreed on to its peers file
-	// whenever that changes. Unknown keys stay, and edits of the file still apply to the whole
-	// cluster. A node that joins creates the file if PeersPath is set. It has no effect with Peers,
-	// or if a server provides the list. Do not use it where something else restores the file, such
-	// as configuration management: that would undo every change.
+	// WritePeers makes the node write the cluster's list to its peers file whenever the list changes.
+	// Unknown keys stay, and edits of the file still apply. A node that joins creates the file if
+	// PeersPath is set. WritePeers has no effect with Peers or a list server. Do not set it where
+	// configuration management restores the file: that would undo every change.
 	//
-	// With Expect, the file only records addresses: a node that starts at another IP address changes
-	// its entry, as it does without a file. Unless Advertise is set, an address that you have edited
-	// stays, until the machine has had it and moves again.
+	// With Expect, the file only records addresses, and the node's entry still follows its machine.
+	// Unless Advertise is set, kith keeps an address that you edit. Once the machine has used that
+	// address, the entry follows the machine again.
 	WritePeers bool
-	// ForgetAfter is how long a peer may be gone before the leader removes it from the list of the
-	// whole cluster, for clusters whose machines come and go. Voters are never removed. 0 means
-	// never; set it on all nodes. It has no effect if a server provides the list.
-	//
-	// The time starts again with each Raft leader, and so with each deploy. An hour suits most clusters.
+	// ForgetAfter is how long a peer may be gone before the leader removes it from the cluster's
+	// list. It is at least a minute, and 0 means never. The time starts again with each Raft leader,
+	// and so with each deploy; an hour suits most clusters. Set it on all nodes. It never removes a
+	// voter, and has no effect with a list server.
 	ForgetAfter time.Duration
 
-	// Standalone permits a node without a peers file although its configuration says that it
-	// belongs to a cluster: Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set,
-	// or $PEERS_PATH or $KITH_KEY_FILE, or there is a key where the peers file is searched for, or
-	// a state directory from a run with peers. Without it Start then fails with [ErrNoPeers], so
-	// that replicas which all miss their file do not become as many leaders. It has no effect if
-	// there is a list. A file that appears later is ignored. If PeersPath names a missing file with
-	// which the node has never run, and Name, PID and Dir are not set, $PEERS_SYNC_URL is ignored
-	// too, so that a unit test stays alone.
+	// Standalone lets a node without a peers list run alone, although it seems to belong to a
+	// cluster. By default Start then fails with [ErrNoPeers], so that replicas that all miss their
+	// file do not all lead. A node seems to belong to a cluster if:
+	//
+	//   - Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set;
+	//   - $PEERS_PATH or $KITH_KEY_FILE is set;
+	//   - it finds a key where it searches for the peers file, or state from a run with peers.
+	//
+	// Standalone has no effect if there is a list. A file that appears later is ignored. To keep a unit
+	// test alone, set PeersPath to a missing file with which the node has never run, and leave Name,
+	// PID and Dir unset: the node then ignores $PEERS_SYNC_URL, too.
 	Standalone bool
-	// StandaloneUntilListed is Standalone, except that the node keeps looking for a peers file, as
-	// a node without any configuration does. When a file lists it with others, it halts until it is
+	// StandaloneUntilListed is like Standalone, but the node keeps looking for a peers file, as it
+	// does with the zero Config. When a file lists it with others, the node halts until it is
 	// restarted: its locks end, and its calls fail with [ErrStateLost].
 	StandaloneUntilListed bool
 
-	// Cluster is the cluster's name: nodes of clusters with different names refuse each other.
-	// If it is empty, info.cluster in the peers file is used, else "kith". To rename a cluster with
-	// this field, also set Dir for one start: Start does not take the state of another name by itself.
+	// Cluster is the cluster's name. Nodes with different cluster names refuse each other. Empty
+	// means info.cluster in the peers file, else "kith". To rename a cluster with this field, also
+	// set Dir to the former state directory for one start.
 	Cluster string
 
-	// Dir is the state directory. If it is empty, a cluster of one keeps its state in memory,
-	// unless it had other peers in an earlier run or Join or NoBootstrap is set, and other nodes
-	// use <cluster>/<name> in the first directory of $STATE_DIRECTORY, else in /var/lib/kith for
-	// root, else in $XDG_STATE_HOME/kith (by default ~/.local/state/kith). Start fails rather than
-	// create a directory there beside state that seems to be this node's.
+	// Dir is the state directory. Empty means <cluster>/<name> in the first directory of
+	// $STATE_DIRECTORY, else in /var/lib/kith for root, else in $XDG_STATE_HOME/kith or
+	// ~/.local/state/kith. Without Dir, a cluster of one keeps its state in memory, unless it had
+	// other peers in an earlier run, or Join or NoBootstrap is set.
 	//
-	// The directory is the node's identity: a node that has it is the same member of the cluster
-	// whatever its name, PID and address. It is created with mode 0700 and belongs to one process
-	// at a time. Never copy it, share it or restore it from a backup: other nodes rely on the votes
-	// that are recorded in it.
+	// The directory is the node's identity, whatever its name, PID and address. It is created with
+	// mode 0700, and belongs to one process at a time. Never copy it, share it or restore it from a
+	// backup: other nodes rely on the votes that it records.
 	Dir string
 
-	// Key is the cluster key, as [NewKey] and `kith keygen` print it. If it is empty, it is read
-	// from the file $KITH_KEY_FILE, else from the file "key" beside the peers file. If the search for
-	// that file ends at /etc/peers.json, /etc/kith/key comes before /etc/key. A node with Join or a
-	// list server also looks in the other directories of that search; see docs/reference/files.md.
+	// Key is the secret cluster key, from [NewKey] or `kith keygen`. Do not print a Config that has
+	// one. During a change of keys, `kith keygen --rotate` adds a second line with another key, which
+	// the node also accepts.
 	//
-	// Other users must not be able to read these files, except on mounts of an orchestrator:
-	// for a group of this process, or on a read-only mount. The key is a secret: do not print a
-	// Config that contains one. While the key of a cluster is changed, the text has a second line
-	// with another key, which the node accepts as well; `kith keygen --rotate` writes it.
+	// Empty means the file $KITH_KEY_FILE, else the file "key" beside the peers file. If the search
+	// for the peers file ends at /etc/peers.json, /etc/kith/key comes before /etc/key. Other users
+	// must not be able to read the key file. For orchestrators, it may be readable by a group of this
+	// process, or be on a read-only mount.
 	Key string
-	// Insecure permits a node without a key to listen beyond loopback. Anyone who can reach its
-	// ports can then join the cluster, and read and change everything in it.
+	// Insecure lets a node without a key listen beyond loopback. Anyone who can reach its ports can
+	// then join the cluster, and read and change everything in it.
 	Insecure bool
 
-	// Zone is the availability zone, rack or room of this node: the machines that can fail together.
-	// The leader spreads the votes so that the loss of any one zone leaves a majority, if the nodes
-	// that run allow it, and the successor of a shard is in another zone than its owner. If Zone is
-	// empty, "zone" in the node's entry of the peers list applies, else the tag "zone"; without
-	// these the node has no zone. A name has at most 63 letters, digits, dots, dashes and
-	// underscores, and begins with a letter or a digit.
+	// Zone names the machines that can fail together with this node, such as an availability zone or
+	// a rack. kith spreads votes, and the owner and successor of each shard, over the zones. Empty
+	// means "zone" in the node's entry of the peers list, else the tag "zone", else no zone. A name
+	// has at most 63 letters, digits, dots, dashes and underscores, and begins with a letter or digit.
 	Zone string
 	// Tags are labels of this node that others see in [membership.Member], at most
 	// membership.MaxTags bytes as JSON. [Node.SetTags] changes them.
@@ -189,83 +194,77 @@ type Config struct {
 	// Problems, if not nil, returns what is wrong with the rest of the program, in sentences, for
 	// [Status] and `kith doctor`. It must not block, and may be called concurrently.
 	Problems func() []string
-	// Logger receives log messages. Nil means slog.Default(), from slog.LevelWarn on. The node
-	// never waits for it: up to 4,096 records wait in a queue, and further ones are dropped and
-	// counted. [Status].Problems reports a record that has waited for five seconds. A change of the
-	// handler's level takes effect within a second.
+	// Logger receives log messages. Nil means slog.Default(), for warnings and errors only. The node
+	// never waits for the logger: it queues up to 4,096 records, and drops and counts further ones.
+	// [Status].Problems reports a record that has waited for five seconds. A change of the handler's
+	// level takes effect within a second.
 	Logger *slog.Logger
-	// Network opens the node's sockets, those for messages too. Nil means the operating system's
-	// network; package kithtest has one for tests. The engine of transport/zmq does not use it,
-	// because libzmq opens its own sockets.
+	// Network opens all of the node's sockets, unless libzmq carries the messages (transport/zmq).
+	// Nil means the operating system's network. Package kithtest has a network for tests.
 	Network Network
 	// Simulation replaces the node's disk, clocks and message engine. Package kithtest sets it;
-	// applications leave it nil.
+	// programs leave it nil.
 	Simulation *Simulation
 	// Timing configures failure detection by gossip.
 	Timing Timing
 
 	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for running handlers and queued
-	// messages. The functions of Lead get as long, after a head start for the handlers.
-	// The HTTP server and the gateways of this node give their calls at least as long when they
-	// stop. 0 means [DefaultDrainTimeout], and a negative value that Leave does not wait.
-	// HTTP requests get at least 3 s, and calls through Redis and unix sockets 5 s.
+	// messages. 0 means [DefaultDrainTimeout], 2 s, and a negative value means no wait. The functions
+	// of Lead get as long, after a head start for the handlers. When the node's HTTP server and
+	// gateways stop, their calls also get as long, but at least 3 s over HTTP, and 5 s through Redis
+	// and unix sockets.
 	DrainTimeout time.Duration
 
-	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it, and
-	// so decides how short sessions can be. It is between [MinElectionTimeout] and
-	// [DefaultElectionTimeout], which 0 means. Where answers are slow it grows by itself.
+	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it. 0 means
+	// the maximum, [DefaultElectionTimeout], 500 ms. The timeout grows by itself while answers are slow.
+	// [MinElectionTimeout], 100 ms, gives sessions of one second, and suits round trips and fsyncs of
+	// a few milliseconds.
 	//
-	// With MinElectionTimeout, sessions last one second. That suits round trips and fsyncs of a few
-	// milliseconds. Set the same on all nodes, observers too: any mixture is safe, but a short
-	// session may end while voters with a longer timeout replace their leader.
+	// Set the same value on all nodes, observers too. A mixture is safe, but a short session may end
+	// while voters with a longer timeout replace their leader.
 	ElectionTimeout time.Duration
-	// SessionTTL is how long the cluster keeps the ephemeral keys, locks and group memberships of
-	// this node after its last sign of life. 0 means ten election timeouts, by default
-	// [DefaultSessionTTL]. It is at least eight of them, by default [MinSessionTTL], at least one
-	// second, and at most [MaxSessionTTL]. The time starts again when the Raft leader changes.
+	// SessionTTL is how long the cluster keeps this node's ephemeral keys, locks and group memberships
+	// after its last sign of life. The time starts again when the Raft leader changes. 0 means ten
+	// election timeouts, by default [DefaultSessionTTL], 5 s. Other values are at least one second
+	// and eight election timeouts (by default [MinSessionTTL], 4 s), and at most [MaxSessionTTL].
 	SessionTTL time.Duration
-	// LongestSessionTTL is how far this node's session stretches while the program keeps all
-	// processors busy, here or on a voter, or while links or disks are slow. The node then keeps its
-	// locks, and the takeover after a silent failure takes that much longer. A crash is still detected
-	// at once.
+	// LongestSessionTTL is how far this node's session stretches while links or disks are slow, or
+	// while all processors are busy on this node or on a voter. The node then keeps its locks, but a
+	// takeover after a silent failure takes longer. A crash is still detected at once.
 	//
-	// 0 means [DefaultLongestSessionTTL], unless SessionTTL or ElectionTimeout is set: then the
-	// session does not stretch. Other values are between the SessionTTL and [MaxSessionTTL].
+	// 0 means [DefaultLongestSessionTTL], one minute, or no stretching if SessionTTL or ElectionTimeout
+	// is set. Other values are between the SessionTTL and [MaxSessionTTL].
 	LongestSessionTTL time.Duration
-	// NoCrashDetection makes the cluster wait for the SessionTTL after a crash, too.
-	//
-	// By default, the session of a crashed process ends within milliseconds: when the kernel of its
-	// host has closed idle connections of the leader and a majority of the voters with a FIN, and
-	// refuses new ones. A node that is cut off, rejected by a firewall, paused or without power keeps
-	// its session for the SessionTTL. So does a crashed node behind a proxy, or on Windows; see
+	// NoCrashDetection makes the cluster wait for the SessionTTL after a crash, too. By default, the
+	// session of a crashed process ends within milliseconds: its kernel closes the idle connections
+	// of the leader and a majority of the voters with a FIN, and refuses new ones. Other failures
+	// take the SessionTTL, and so do crashes behind a proxy or on Windows; see
 	// [ConsensusStatus].UndetectableCrashes.
 	//
-	// Set it on all nodes if something between them can send such a FIN for a live node: a
-	// transparent proxy that keeps the source port of connections, or a firewall that forges FINs.
-	// There two nodes can hold a lock until the first one's session ends. The cluster notices when it
-	// reaches that node again, and then stops crash detection by itself; see [Node.TrustRefusals].
+	// Set it on all nodes if something can send such a FIN for a live node: a transparent proxy that
+	// keeps source ports, or a firewall that forges FINs. Otherwise two nodes can hold a lock until
+	// the first holder's session ends. When the cluster reaches that holder again, it turns crash
+	// detection off by itself; see [Node.TrustRefusals].
 	NoCrashDetection bool
-	// RefusalMeansCrash restores the crash detection of releases up to 0.7.0: a connection that ends,
-	// followed by a refused one, counts as a crash without a FIN. That also detects crashes behind NAT
-	// that changes source ports, and on Windows. But a firewall that rejects with resets, or a proxy
-	// that dies, then lets two nodes hold a lock until the first one's session ends.
+	// RefusalMeansCrash detects crashes without a FIN, as releases up to 0.7.0 did: it is enough that
+	// a connection ends and the next one is refused. That also works on Windows, and behind NAT that
+	// changes source ports. But if a firewall rejects with resets or a proxy dies, two nodes can hold
+	// a lock until the first holder's session ends.
 	//
-	// Only the values of the voters matter, so set the same on all nodes. It excludes
-	// NoCrashDetection.
+	// The voters' values apply, so set it on all nodes. It excludes NoCrashDetection.
 	RefusalMeansCrash bool
-	// ReplaceAfter is how long a voter may be silent, or store nothing, before it counts as stopped:
-	// a learner gets its vote or, without one, five voters become three. 0 means
-	// [DefaultReplaceAfter], and a negative value never. The voter is a learner when it returns.
-	// Only the value of the leader matters, so set the same on all nodes.
+	// ReplaceAfter is how long a voter may be silent, or store nothing, before it becomes a learner.
+	// Another learner gets its vote; without one, five voters become three. 0 means
+	// [DefaultReplaceAfter], ten minutes, and a negative value means never. The leader's value
+	// applies, so set the same on all nodes.
 	ReplaceAfter time.Duration
-	// BootstrapVoters names the voters that form the cluster if the others are gone for good: a
-	// majority of the voters at least, and the same on each of them. Those left out join when they
-	// start. Empty means all voters. If the ones left out have already formed a cluster, this
-	// creates a second one.
+	// BootstrapVoters names the voters that form the cluster if the others are gone for good. Empty
+	// means all voters. Name at least a majority of the voters, and use the same names on each. The
+	// others join when they start. If they have already formed a cluster, this creates a second one.
 	BootstrapVoters []string
-	// NoBootstrap forbids this node to form a cluster: without state it waits until it finds a
-	// member. Set it on all nodes once the cluster exists. Without it, a node that has an empty
-	// disk and an outdated list, and is cut off from the members, can form a second cluster.
+	// NoBootstrap forbids this node to form a cluster: without state, it waits until it finds a
+	// member. Set it on all nodes once the cluster exists. Otherwise a node with an empty disk and an
+	// outdated list can form a second cluster while it is cut off from the members.
 	NoBootstrap bool
 
 	// Founders is the former name of BootstrapVoters. If both are set, they must have the same
@@ -308,11 +307,12 @@ type Messages struct {
 const (
 	// DefaultElectionTimeout is used if Config.ElectionTimeout is 0, and is its highest value.
 	DefaultElectionTimeout = 500 * time.Millisecond
-	// MinElectionTimeout is its lowest value.
+	// MinElectionTimeout is the lowest value of Config.ElectionTimeout.
 	MinElectionTimeout = 100 * time.Millisecond
 	// DefaultSessionTTL is used if Config.SessionTTL and Config.ElectionTimeout are 0.
 	DefaultSessionTTL = 5 * time.Second
-	// DefaultLongestSessionTTL is used if Config.LongestSessionTTL is 0, too.
+	// DefaultLongestSessionTTL is used if Config.LongestSessionTTL, Config.SessionTTL and
+	// Config.ElectionTimeout are 0.
 	DefaultLongestSessionTTL = time.Minute
 	// MinSessionTTL is the time that three slow elections take with the default ElectionTimeout, and
 	// half a second to stop work.
