@@ -54,7 +54,7 @@ var (
 	// context ended. The text names the missing peers.
 	ErrNoQuorum = outcome.ErrNoQuorum
 	// ErrNotMember is returned if the cluster's peers list does not have this node when the context
-	// ends. It gossips all the same, and joins the cluster when it is added to the peers file of
+	// ends. The node still gossips, and joins the cluster when it is added to the peers file of
 	// any member.
 	ErrNotMember = outcome.ErrNotMember
 	// ErrStateLost is returned if this node's state directory is damaged, its disk failed, or

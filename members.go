@@ -13,7 +13,8 @@ import (
 // Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
 // caller owns the slice. It includes nodes that have failed or left, so check their Status.
 // Observers are included only while they run. A new one appears within seconds, also if hundreds
-// start at once.
+// start at once. Members omits a peer that this node has not heard of since its start; [Node.Peers]
+// has the nodes that should exist.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows: first the current members, without changes, then a view
@@ -32,7 +33,8 @@ func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] 
 
 // SetTags replaces this node's tags with a copy of tags, until it restarts with Config.Tags. It does
 // not block, and needs no majority. [Node.Members] has the tags at once on this node, and on others
-// when gossip has reached them. The node announces its latest tags once a second at most.
+// when gossip has reached them. The node announces its latest tags once a second at most. Every
+// change travels to all nodes, so put larger data into ephemeral keys.
 //
 // The tag "zone" keeps its value from Config.Tags, also if tags omits it. Another value is an error.
 // The other errors are [ErrClosed], and [membership.ErrTooLarge] above [membership.MaxTags], or

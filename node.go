@@ -108,8 +108,9 @@ func (n *Node) Name() string { return n.endpoint.Self.Name }
 // has moved by itself is the present one, once the list has it.
 func (n *Node) Self() *peers.Peer { return n.endpoint.EntryAt(n.link.Addr().Addr(), n.list.Get()) }
 
-// Sys returns the replicated state for other packages of this module, such as httpapi. Its result
-// has an internal type, whose methods can change. Applications use [Node.KV] and [Node.Lock].
+// Sys is not for programs, which call [Node.KV] and [Node.Lock]. It returns the replicated state to
+// other packages of this module, such as httpapi. The result has an internal type, whose methods can
+// change.
 func (n *Node) Sys() remote.Replica { return n.raft }
 
 // KV returns the cluster's keys. Its calls wait for the cluster as [Node.Ready] does.
@@ -153,8 +154,8 @@ func (n *Node) Services() *service.Registry { return n.services.Registry }
 // A call after the write could return a later session, which does not have the keys. Give each node
 // its own keys: a write takes a key over from the session of another node.
 //
-// Errors: those of [Node.Ready], [ErrOverloaded], and [ErrSessionEnded] if the new session has
-// ended already. Once [Node.Leave] has ended the session, the error is [ErrClosed].
+// It fails as [Node.Ready] does, with [ErrOverloaded], or with [ErrSessionEnded] if the new session
+// has ended already. Once [Node.Leave] has ended the session, the error is [ErrClosed].
 func (n *Node) Session(ctx context.Context) (context.Context, error) {
 	session, err := n.queues.Session(ctx)
 	if err != nil {

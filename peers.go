@@ -158,9 +158,9 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 // make the same change there: the cluster returns to the server's list after about two minutes,
 // but keeps added peers while they run.
 //
-// Errors, after which the list is as before: that of edit, a *peers.InvalidError with all faults of
-// its result, and those of [Node.Ready]. An error whose outcome is [Unknown] means that the edit
-// may still take effect.
+// After these errors the list is unchanged: the error of edit, a *peers.InvalidError with all faults
+// of its result, and the errors of [Node.Ready]. An error whose outcome is [Unknown] means that the
+// edit may still take effect.
 func (n *Node) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
 	_, err := n.raft.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
 		list := agreed.Clone()

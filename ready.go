@@ -37,7 +37,7 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 // probe waits. The node then reads in the background, and CheckReady relies on the last read as long
 // as the node has a leader and the next read is not overdue.
 //
-// Errors: those of Ready, and [ErrNotReady], which wraps the errors of the conditions. From the
+// It fails as Ready does, or with [ErrNotReady], which wraps the errors of the conditions. From the
 // start of [Node.Leave], the error is [ErrClosed].
 func (n *Node) CheckReady(ctx context.Context) error {
 	if n.leaving.Load() && n.ctx.Err() == nil {

@@ -48,13 +48,13 @@ func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 //
 // It blocks until the cluster has recorded that, or until ctx or the node ends. It does not wait for
 // the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the cluster has no such
-// node, and those of writing a key.
+// node, and the errors of writing a key.
 func (n *Node) DrainShards(ctx context.Context, node string) error {
 	return n.shards.SetDrained(ctx, node, true)
 }
 
-// UndrainShards lets a node have shards again after [Node.DrainShards], and blocks and fails as that
-// does. It changes nothing for a node that is not drained.
+// UndrainShards lets a node have shards again after [Node.DrainShards], and blocks and fails in the
+// same way. It changes nothing for a node that is not drained.
 func (n *Node) UndrainShards(ctx context.Context, node string) error {
 	return n.shards.SetDrained(ctx, node, false)
 }

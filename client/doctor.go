@@ -16,7 +16,7 @@ type Diagnosis struct {
 	Findings []Finding `json:"findings"`
 	// Notices are reminders and suspicions. They do not affect Healthy.
 	Notices []Finding `json:"notices,omitempty"`
-	// Checkups are those of the nodes that have answered, sorted by PID.
+	// Checkups has a checkup for each node that has answered, sorted by PID.
 	Checkups []kithtype.Checkup `json:"checkups"`
 }
 

@@ -39,7 +39,8 @@ var (
 	ErrNoMessages = outcome.ErrNoMessages
 )
 
-// Causes with which the context of a [Held] or [Member] ends, beside those of its session.
+// Causes with which the context of a [Held] or [Member] ends. If the session ends, the context has
+// the session's cause instead.
 var (
 	// ErrReleased is the cause after Release or Leave.
 	ErrReleased = lock.ErrReleased

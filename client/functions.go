@@ -16,7 +16,7 @@ import (
 
 // Functions is the reply to GET /functions.
 type Functions struct {
-	// Functions are the subjects that nodes handle, sorted by name, without those of kith itself.
+	// Functions are the subjects that nodes handle, sorted by name, without kith's own subjects.
 	Functions []Function `json:"functions"`
 	// Silent are the listed peers that did not answer.
 	Silent []string `json:"silent"`
@@ -34,13 +34,13 @@ type Function struct {
 type FunctionNode struct {
 	// Node is the node's name.
 	Node string `json:"node"`
-	// Priority is that of the handler; calls prefer the lowest value.
+	// Priority is the handler's priority; calls prefer the lowest value.
 	Priority int `json:"priority"`
-	// Calls counts those that have ended, Errors those of them that returned an error.
+	// Calls counts the calls that have ended, and Errors the calls that returned an error.
 	Calls  uint64 `json:"calls"`
 	Errors uint64 `json:"errors"`
-	// Running is the number of calls in progress, Waiting that of calls that wait for others to
-	// end.
+	// Running is the number of calls in progress. Waiting is the number of calls that wait for others
+	// to end.
 	Running int `json:"running"`
 	Waiting int `json:"waiting"`
 	// P50, P99 and Max are quantiles of the time that calls ran.
@@ -65,7 +65,7 @@ type FunctionEvent struct {
 	Kind string `json:"kind"`
 	// ID identifies the call in the reply.
 	ID string `json:"id"`
-	// Peer is the calling node, Header and Body are those of its request.
+	// Peer is the calling node. Header and Body come from its request.
 	Peer   string           `json:"peer,omitempty"`
 	Header transport.Header `json:"header,omitempty"`
 	Body   *Value           `json:"body,omitempty"`

@@ -12,7 +12,7 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// Entry is one key in a [Listing]. Its fields mean the same as those of [kv.Entry].
+// Entry is one key in a [Listing]. Its fields mean the same as in [kv.Entry].
 type Entry struct {
 	// Key is the name of the key.
 	Key string `json:"key"`

@@ -63,8 +63,8 @@ type heldSlot struct {
 	leaveErr  error
 }
 
-// Token returns the fencing token, which is larger than those of all earlier holders. A store that
-// remembers the largest token it has seen can refuse late writes of earlier holders.
+// Token returns the fencing token, which is larger than the tokens of all earlier holders. A store
+// that remembers the largest token it has seen can refuse late writes of earlier holders.
 func (h *heldSlot) Token() uint64 { return h.token }
 
 // Name returns the name that others see.
@@ -337,8 +337,8 @@ func (h *heldSlot) byToken() url.Values { return url.Values{"token": {format(h.t
 
 // Release ends Context and then releases the lock. It blocks until the change is committed or ctx
 // ends. If the outcome is unknown then, it continues in the background while the session lasts. If
-// the lock was not held any more, the error is ErrLost or that of the session. A second Release
-// returns the first result.
+// the lock was not held any more, the error is ErrLost or the cause of the session's end. A second
+// Release returns the first result.
 func (h Held) Release(ctx context.Context) error { return h.leave(ctx, "release") }
 
 // Leave leaves the group. It blocks and fails like [Held.Release].

@@ -51,8 +51,8 @@ type NodeInfo struct {
 	Voter bool `json:"voter,omitempty"`
 	// Observer marks an observer. It is listed only while it runs.
 	Observer bool `json:"observer,omitempty"`
-	// InPeersFile is whether the list of peers has the node. FilePID and FileAddress are
-	// those of the list where the node has others.
+	// InPeersFile is whether the list of peers has the node. FilePID and FileAddress are the PID and
+	// the address in the list. Each is set only if it differs from the node's own.
 	InPeersFile bool   `json:"in_peers_file"`
 	FilePID     uint32 `json:"file_pid,omitempty"`
 	FileAddress string `json:"file_address,omitempty"`

@@ -33,8 +33,8 @@ type PeersSource struct {
 	Sync *Sync `json:"sync,omitempty"`
 }
 
-// Sync is the state of the server that the list of peers comes from. Its fields mean the same as
-// those of [peers.SyncState].
+// Sync is the state of the server that the list of peers comes from. Its fields mean the same as in
+// [peers.SyncState].
 type Sync struct {
 	// URL is the address of the server, without user, password and query.
 	URL string `json:"url"`
@@ -174,8 +174,8 @@ type PeerExplanation struct {
 	Name string `json:"name"`
 	// PID is the peer's precedence ID.
 	PID uint32 `json:"pid"`
-	// Address is that of the control port: in the list or, for a node that is not listed, as gossip
-	// sees it.
+	// Address is the address of the control port. It comes from the list, or from gossip if the node is
+	// not listed.
 	Address string `json:"address"`
 	// Agreed reports whether the list of the whole cluster has the peer, InFile whether this node's
 	// own list does: its peers file, or Config.Peers.

@@ -20,7 +20,7 @@ type Queue struct {
 	Name string `json:"name"`
 	// Limit is how many slots hold at a time; 0 if all do, and in an empty queue.
 	Limit int `json:"limit"`
-	// Revision is that of the last change of anything with this name.
+	// Revision is the revision of the last change of anything with this name.
 	Revision kv.Revision `json:"revision"`
 	// Slots are in the order of the queue. The first one of a group leads.
 	Slots []Slot `json:"slots"`

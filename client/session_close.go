@@ -17,8 +17,8 @@ const sharedPollInterval = 100 * time.Millisecond
 
 // Close ends Context, and then the session with everything it holds. It blocks until the change is
 // committed or ctx ends; after an error, the session and its slots last until its TTL is over. So do
-// not pass a context that may have ended, nor that of the session or a slot, which Close ends. A
-// second Close returns the first result.
+// not pass a context that may have ended, nor the context of the session or of a slot, which Close
+// ends. A second Close returns the first result.
 //
 // If another program with the same ID holds something, Close revokes that first, and waits until it
 // is released or a TTL has passed.

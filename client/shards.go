@@ -123,7 +123,8 @@ func (c *Client) ShardOf(ctx context.Context, name, key string) (owner ShardOwne
 // reply. It waits while the shard moves. The handler runs at most once. Of the options, only Header
 // and Timeout are allowed.
 //
-// Errors match those of shard.Set.Call. If the set has no workers, CallShard does not wait for any.
+// It fails with the same errors as shard.Set.Call. If the set has no workers, CallShard does not
+// wait for any.
 func (c *Client) CallShard(ctx context.Context, name, key string, body []byte, o CallOptions) (Reply, error) {
 	return c.ShardCaller(name).Call(ctx, key, body, o)
 }

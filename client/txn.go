@@ -69,7 +69,7 @@ type TxnOp struct {
 	AtLeast *Int64  `json:"at_least,omitempty"`
 }
 
-// TxnResult is the reply to POST /txn. Its fields mean the same as those of [kv.TxnResult].
+// TxnResult is the reply to POST /txn. Its fields mean the same as in [kv.TxnResult].
 type TxnResult struct {
 	// Succeeded reports whether all conditions held, so that Then was applied.
 	Succeeded bool `json:"succeeded"`

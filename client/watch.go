@@ -12,7 +12,7 @@ import (
 )
 
 // KeyChange is one event of the stream of /watches, which is named after its Kind. Its fields
-// mean the same as those of [kv.Change].
+// mean the same as in [kv.Change].
 type KeyChange struct {
 	// Kind is a word of [kv.Kind]: written, deleted, expired, resync or synced.
 	Kind string `json:"kind"`
@@ -90,8 +90,8 @@ func (c *Client) Fire(ctx context.Context, name string, ifRevision kv.Revision) 
 // Every other error is the last element, as for [Client.WatchNodes]. To continue after it, pass the
 // revision of the last change whose field Last was set.
 //
-// Beyond eight watches, those of a client without an ID share a connection, if the agent speaks
-// HTTP/2.
+// If a client without an ID has more than eight watches, the further ones share a connection,
+// provided that the agent speaks HTTP/2.
 func (c *Client) Watch(ctx context.Context, prefix string, after kv.Revision) iter.Seq2[kv.Change, error] {
 	r := request{op: "watch", name: prefix, path: "/watches", query: c.reading()}
 	r.query.Set("prefix", prefix)

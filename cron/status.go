@@ -2,7 +2,7 @@ package cron
 
 import "time"
 
-// Prefix is that of the keys with the [Status] of each job. This prints all of them:
+// Prefix is the prefix of the keys with the [Status] of each job. This prints all of them:
 //
 //	for job, err := range kv.Typed[cron.Status](node.KV(), cron.Prefix, nil).All(ctx) {
 //		if err != nil {

@@ -39,7 +39,7 @@ type upload struct {
 	done chan struct{} // closed when it has sent the result
 
 	complete atomic.Bool // the body has ended or failed
-	timedOut atomic.Bool // a read, here or in the handler
+	timedOut atomic.Bool // a read of the body has timed out, on this node or in the handler
 	result   chan error  // gets io.EOF or the failure
 }
 

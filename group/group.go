@@ -31,9 +31,9 @@ type Group struct {
 type Option func(*Group)
 
 // ByPID orders members that do not lead yet by the PIDs of their nodes, lowest first, so that it is known which node leads next.
-// Without it, members are in the order in which they joined. The first members lead, as many as leaders says, and keep doing
-// so when one with a lower PID joins. Each member has its own number, so that a new one can be rolled out host by host: a member
-// leads only while no more lead than its number says.
+// Without it, members are in the order in which they joined. The argument is how many members lead. They keep leading
+// when a member with a lower PID joins. Each member applies its own value, so that you can change the value host by
+// host: a member leads only while the number of leaders does not exceed its value.
 func ByPID(leaders int) Option {
 	return func(g *Group) {
 		g.leaders = leaders
@@ -43,8 +43,8 @@ func ByPID(leaders int) Option {
 	}
 }
 
-// NewGroup returns a group among the queues of a node with this PID, 0 if it has none. Only kith
-// itself has them: applications call Node.Group.
+// NewGroup is not for programs, which call kith's Node.Group. It returns a group among the queues of
+// a node, which have an internal type. pid is the node's PID, or 0 if it has none.
 func NewGroup(queues *queue.Manager, pid uint32, name string, options ...Option) *Group {
 	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid}
 	for _, o := range options {

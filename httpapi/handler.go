@@ -83,7 +83,7 @@ type Options struct {
 	Proxies []Proxy
 	// ProxyToken requires the token for the paths of proxies, too.
 	ProxyToken bool
-	// ProxyKeepHost makes proxies forward the client's header Host, and not that of the target, for
+	// ProxyKeepHost makes proxies forward the client's header Host instead of the target's host, for
 	// servers that compare it with Origin or build links from it.
 	ProxyKeepHost bool
 }

@@ -31,9 +31,9 @@ type Readiness struct {
 
 var healthPaths = []string{"/livez", "/readyz", "/metrics"}
 
-// Health returns a handler for GET /livez, /readyz and /metrics alone, the same as those of the
-// whole API. Everyone who reaches it can use it without a token: orchestrators and Prometheus on
-// other machines.
+// Health returns a handler for GET /livez, /readyz and /metrics alone. They answer as they do in the
+// whole API. The handler needs no token, so that orchestrators and Prometheus can use it from other
+// machines.
 func Health(node Node) http.Handler { return newHandler(node, Options{}).health() }
 
 func (h *Handler) health() http.Handler {

@@ -24,9 +24,9 @@ func (f dnsFaults) of(name string) memnet.DNS {
 	return f.all
 }
 
-// SilenceDNS makes the lookups of the named nodes hang, or those of all nodes if none is named. It
-// lasts until Heal or another fault of their DNS, also across Restart and Move. It needs a virtual
-// cluster; see also Options.HostNames.
+// SilenceDNS makes the lookups of the named nodes hang, or the lookups of all nodes if none is
+// named. It lasts until Heal or another fault of their DNS, also across Restart and Move. It needs a
+// virtual cluster; see also Options.HostNames.
 func (c *Cluster) SilenceDNS(names ...string) {
 	c.t.Helper()
 	c.setDNS(memnet.DNS{Silent: true}, names)

@@ -45,8 +45,8 @@
 // # Messages, waiting and names
 //
 // Messages between virtual nodes use another network in memory. The faults of [Cluster] (Kill,
-// Pause, Cut and so on) affect both, those of package memnet only gossip and consensus, and so do
-// DropLargePackets and SlowLink.
+// Pause, Cut and so on) affect both networks. DropLargePackets, SlowLink and the faults of package
+// memnet affect only gossip and consensus.
 //
 // Tests wait on conditions, not for a fixed time: the Await methods return as soon as theirs holds. If
 // it does not within [Options.Patience], they fail the test and print what each node sees. Nodes log

@@ -12,10 +12,10 @@ import (
 // depends on a clock, chance or the order of a map, a state with a shared pointer, a request ID
 // with two keys, or a reshard that seems to lose data. The error names the field and the likely cause.
 //
-// The owners in this process, also those of package client, keep samples of their states, events and
-// results, up to 64 MiB for a cluster. CheckJournals runs their functions again on those samples, even
-// if the shard has moved since; shard.NoRehearsals prevents that. In [Virtual] it replays an owner's
-// first events up to 32 times. A worker in another process needs shard.Rehearsals.
+// The owners in this process, including owners that use package client, keep samples of their states,
+// events and results, up to 64 MiB for a cluster. CheckJournals runs their functions again on those
+// samples, even if the shard has moved since; shard.NoRehearsals prevents that. In [Virtual] it
+// replays an owner's first events up to 32 times. A worker in another process needs shard.Rehearsals.
 //
 // Call it after the last event, while a majority runs. It first waits for three seconds, so that the
 // owners fall idle and the clock has moved.

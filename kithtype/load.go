@@ -31,7 +31,7 @@ type Usage struct {
 
 // Consumer is one entry of a [Usage]. Among very many names, the counts of light ones can be too low.
 type Consumer struct {
-	// Name is cut after 200 bytes, except that of a handler.
+	// Name is cut after 200 bytes, unless it names a handler.
 	Name string `json:"name"`
 	// Calls is the number of calls.
 	Calls int64 `json:"calls"`

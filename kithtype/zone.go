@@ -3,7 +3,7 @@ package kithtype
 import "fmt"
 
 const (
-	// MaxZoneLen is the longest name of a zone, in bytes. It is that of a label in Kubernetes.
+	// MaxZoneLen is the longest name of a zone, in bytes. Kubernetes has the same limit for labels.
 	MaxZoneLen = 63
 	// ZoneTag is the tag that names the zone of a node if nothing else does.
 	ZoneTag = "zone"

@@ -38,7 +38,7 @@ func secrets(s *kv.Store, ring *kv.Keyring) *kv.View[string] {
 }
 
 // goldenEncrypted is "hunter2" in JSON, with secret(1). It was made from the description in
-// docs/reference/encryption.md with Python's package cryptography. Stored values must stay readable: never change it.
+// keyring.go with Python's package cryptography. Stored values must stay readable: never change it.
 const goldenEncrypted = "ff6b76" + "01" + "bd69758b4d5c10c2" + // marker, version, key ID
 	"404142434445464748494a4b4c4d4e4f" + "606162636465666768696a6b" + // salt, nonce
 	"639915f9f480692859" + "8d91d001c927ac434f05c97c48a4cbe9" // ciphertext, tag

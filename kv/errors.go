@@ -40,8 +40,9 @@ type ConflictError struct {
 	Key string // or the prefix, or the event's name
 	// Wanted is the condition that did not hold.
 	Wanted Condition
-	// Actual is the revision of the key or event, 0 if it does not exist. For [IfUnchanged] it is that
-	// of the last change under the prefix, 0 if the cluster remembers none but may have forgotten one.
+	// Actual is the revision of the key or event, 0 if it does not exist. For [IfUnchanged] it is the
+	// revision of the last change under the prefix, or 0 if the cluster remembers none but may have
+	// forgotten one.
 	Actual Revision
 }
 

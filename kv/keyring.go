@@ -13,9 +13,13 @@ import (
 	"strings"
 )
 
-// An encrypted value is stored data, which docs/reference/encryption.md describes:
+// An encrypted value is stored data:
 //
 //	marker (3) | version (1) | key ID (8) | salt (16) | nonce (12) | ciphertext | tag (16)
+//
+// The key ID is HKDF-SHA256 of the key, without salt, with the info "kith kv key id". The
+// AES-256-GCM key is HKDF-SHA256 of the key, with the salt and the info "kith kv value". The first
+// 28 bytes are the additional authenticated data.
 //
 // Each value has an AES key of its own, derived from the salt. One key with random nonces would be
 // safe for only 2^32 writes, which a busy cluster makes in a day.

@@ -13,14 +13,17 @@ var errChanged = errors.New("kv: the key has changed")
 // changed meanwhile. In that case it repeats all three steps, so fn must have no side effects. fn gets
 // nil if the key does not exist. If fn returns an error, Update returns it and writes nothing.
 //
-// If more than eight callers on this node update the key, they take turns after a conflict, in no
-// fixed order. fn may block or call Update: a caller waits for another one's turn at most about twice
-// as long as its own last attempt took. While they keep winning against other nodes, they pause now and
-// then for the time of three updates, so that those get a share. Fewer callers never pause, so their
-// loops on the leader can starve the other nodes.
+// Update takes no options: it drops the key's TTL, makes an ephemeral key permanent, and checks no
+// fence. To write with [TTL] or [IfHeld], use [View.Update] of a [Typed] view. For a counter, use
+// [Store.Add].
 //
-// Update returns the revision of the write. It blocks and fails as Set does. The key becomes permanent.
-// For a counter, use [Store.Add].
+// Update returns the revision of the write. It blocks and fails as Set does.
+//
+// If more than eight callers on this node update the key, they take turns after a conflict, in no
+// fixed order. fn may block or call Update, because a caller waits for another's turn at most about
+// twice as long as its own last attempt took. While these callers keep winning, they sometimes pause
+// for the time of three updates, so that other nodes can write. Eight or fewer callers never pause,
+// so their loops on the leader can starve the other nodes.
 func (s *Store) Update(ctx context.Context, key string, fn func(old []byte) ([]byte, error)) (Revision, error) {
 	u := update{store: s, key: key, compute: func(old Entry) ([]byte, error) { return fn(old.Value) }}
 	return u.run(ctx)

@@ -64,7 +64,7 @@ func (e *HeldError) Is(target error) bool { return target == ErrHeld }
 
 // LimitError is returned if the name of [As] is in the queue of the lock with another limit.
 type LimitError struct {
-	// Wanted is the limit of this call, and Actual that of the slot in the queue.
+	// Wanted is the limit of this call, and Actual the limit of the slot in the queue.
 	Wanted, Actual uint64
 }
 

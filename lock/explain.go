@@ -14,7 +14,7 @@ import (
 
 // Contender is a holder of a lock or a waiter.
 type Contender struct {
-	Name string // of the node or client, or that of [As]
+	Name string // of the node or client, or the name given to [As]
 	// Node is the node's name, "" if its session has ended. Client is the ID of the remote client
 	// that the node acts for, "" for the node itself.
 	Node, Client string

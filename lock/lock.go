@@ -54,8 +54,8 @@ func As(name string) Option {
 	}
 }
 
-// NewLock returns a lock among the queues of a node. Only kith itself has them: applications call
-// Node.Lock.
+// NewLock is not for programs, which call kith's Node.Lock. It returns a lock among the queues of a
+// node, which have an internal type.
 func NewLock(queues *queue.Manager, name string, options ...Option) *Lock {
 	l := &Lock{queues: queues, name: name, limit: 1}
 	for _, o := range options {
@@ -76,8 +76,8 @@ func (l *Lock) Name() string { return l.name }
 //
 // After an error the caller neither holds the lock nor waits for it, so the outcome is always NotDone. Errors are the cause of
 // ctx, with a hint that names the holder; ErrRevoked if this caller was asked to release it; kith.ErrSessionEnded if the node's
-// session ended; ErrInvalid, ErrTooLarge, ErrQuota, ErrFull, and those of all calls to the cluster.
-// With [As] they can also be ErrTaken or a *LimitError.
+// session ended; ErrInvalid, ErrTooLarge, ErrQuota, ErrFull, and the errors of all calls to the
+// cluster. With [As] they can also be ErrTaken or a *LimitError.
 func (l *Lock) Acquire(ctx context.Context) (*Held, error) { return l.acquire(ctx, "acquire", false) }
 
 // TryAcquire is Acquire without waiting for others: if the lock is held, the error is ErrHeld and contains a *HeldError.

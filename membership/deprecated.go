@@ -56,8 +56,8 @@ func (g *Gossip) Running() bool { return g.started.Load() && g.ctx.Err() == nil 
 // Deprecated: Use Node.Publish, which has the limit transport.Limits.Message.
 const MaxBroadcast = 480
 
-// MaxQuery limits the bytes of the name and the payload of kith's Node.Query together, and those of
-// each answer.
+// MaxQuery limits the bytes of the name and the payload of kith's Node.Query together, and the bytes
+// of each answer.
 //
 // Deprecated: Use Node.RequestAll, which has the limit transport.Limits.Message.
 const MaxQuery = 896

@@ -1,10 +1,16 @@
 // Package membership reports which nodes are alive, using gossip.
 //
-// Programs get its types, such as [Member] and [View], from kith.Node. [New],
-// [Gossip] and [Transport] are for code that builds a node.
+// Programs call Members, WatchMembers, SetTags and WatchTags of kith.Node. [New], [Gossip] and
+// [Transport] are for code that builds a node.
+//
+// Members includes nodes that have failed or left, so check their [Status]. A node that was closed
+// without Leave counts as failed. Use membership to choose a node for a request. To give work to
+// exactly one node, use a lock, a group or shards.
 //
 // Membership is one node's observation: it can be late, and two nodes can disagree for a while. Which nodes should
 // exist is decided by package peers, what the cluster agrees on by consensus.
+//
+// Gossip needs no majority. docs/comparison.md lists what else works without one.
 //
 // # How it works
 //

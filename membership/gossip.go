@@ -202,9 +202,9 @@ func New(cfg Config) (*Gossip, error) {
 }
 
 // Start begins to gossip over t as self, and dials the seed peers. It returns once another member is met, each seed
-// peer was tried, or three seconds have passed; the search continues in the background. Finding no other member is no
-// error. Errors are *NameTakenError, those of ValidateCluster, ValidateTags and kithtype.ValidateZone, and ctx's cause
-// when it ends first. After an error the Gossip is closed.
+// peer was tried, or three seconds have passed; the search continues in the background. Finding no other member is
+// not an error. Errors are *NameTakenError, the errors of ValidateCluster, ValidateTags and kithtype.ValidateZone,
+// and ctx's cause when it ends first. After an error the Gossip is closed.
 func (g *Gossip) Start(ctx context.Context, t Transport, self Self) error {
 	err := g.start(ctx, t, self)
 	if err != nil {

@@ -58,7 +58,7 @@ type Member struct {
 	Version string
 	// Tags are the member's own labels; nil when it has none.
 	Tags map[string]string
-	// Zone is the zone that the member announces, else that of its entry in the peers list, else
+	// Zone is the zone that the member announces, else the zone of its entry in the peers list, else
 	// its tag "zone" if that is a valid name; "" if it has none.
 	Zone string
 	// RTT is the round trip of this node's latest probe of the member; 0 while there is none.

@@ -28,5 +28,5 @@ type Node interface {
 // node has ended and afterwards.
 func New(node Node) prometheus.Collector { return collector{node, new(otherPeers)} }
 
-// Handler returns a handler that serves the metrics of the node and those of the process and the Go runtime.
+// Handler returns a handler that serves the metrics of the node, the process and the Go runtime.
 func Handler(node Node) http.Handler { return HandlerWith(node, nil) }

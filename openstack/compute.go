@@ -27,7 +27,7 @@ type Server struct {
 	Addresses []Address
 	Metadata  map[string]string
 	Created   time.Time
-	// Password is that of the administrator. Only CreateServer returns it.
+	// Password is the administrator's password. Only CreateServer returns it.
 	Password string
 }
 

@@ -20,8 +20,8 @@ type Container struct {
 	Modified time.Time
 }
 
-// CreateContainer creates a container. It succeeds if the container exists already. The headers, which may be nil,
-// are those of the Object Storage API: for example, X-Container-Read: ".r:*" makes the objects public.
+// CreateContainer creates a container. It succeeds if the container exists already. The headers may be nil. The
+// Object Storage API defines them: for example, X-Container-Read: ".r:*" makes the objects public.
 func (c *Client) CreateContainer(ctx context.Context, name string, header map[string]string) error {
 	_, err := c.storage(ctx, "create container "+name, http.MethodPut, objectPath(name, ""), &gophercloud.RequestOpts{
 		MoreHeaders: header,

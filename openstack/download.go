@@ -33,7 +33,7 @@ type Reader struct {
 // OpenObject opens an object for reading, or fails with [ErrNotFound]. The context applies to all reads. The caller
 // must close the reader.
 //
-// The reader compares the MD5 of what it has read with that of the object. At the end it returns [io.EOF] if they
+// The reader compares the MD5 of what it has read with the object's MD5. At the end it returns [io.EOF] if they
 // are equal, and otherwise [ErrChecksum]: do not use the data before that. If the connection breaks or
 // delivers nothing for 30 seconds, it reads on over a new one. A read fails after a minute without data.
 func (c *Client) OpenObject(ctx context.Context, container, name string) (*Reader, error) {

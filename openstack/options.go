@@ -35,17 +35,17 @@ type Options struct {
 	DomainName, DomainID string
 	// ProjectName, or ProjectID, is the project (the tenant, in Identity v2) to work in.
 	ProjectName, ProjectID string
-	// ProjectDomainName, or ProjectDomainID, is the domain of ProjectName. Default: that of the user.
+	// ProjectDomainName, or ProjectDomainID, is the domain of ProjectName. Default: the user's domain.
 	ProjectDomainName, ProjectDomainID string
 	// ApplicationCredentialID and ApplicationCredentialSecret replace user, password and project.
 	ApplicationCredentialID, ApplicationCredentialSecret string
 	// ApplicationCredentialName replaces ApplicationCredentialID. It needs Username or UserID.
 	ApplicationCredentialName string
 
-	// Region selects the endpoints of one region. Default: that of OS_REGION_NAME or clouds.yaml.
+	// Region selects the endpoints of one region. Default: the region in OS_REGION_NAME or clouds.yaml.
 	Region string
-	// Interface selects the endpoints to use: public, internal or admin. Default: that of OS_INTERFACE or
-	// clouds.yaml, or else public.
+	// Interface selects the endpoints to use: public, internal or admin. Default: the interface in
+	// OS_INTERFACE or clouds.yaml, or else public.
 	Interface string
 
 	// Transport sends all requests. Default: a transport that uses the proxy of HTTPS_PROXY and HTTP_PROXY, and the

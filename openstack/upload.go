@@ -51,7 +51,7 @@ type UploadOptions struct {
 // Upload stores everything that r returns as an object, and replaces the object if it exists. The container must
 // exist.
 //
-// The cloud compares the MD5 of what arrives with that of what was read. If they differ, Upload fails with
+// The cloud compares the MD5 of what arrives with the MD5 of what was read. If they differ, Upload fails with
 // [ErrChecksum], and the object is as it was before. The object appears when all of it has arrived. Large objects
 // are stored in segments, in a container whose name ends in _segments, which Upload creates. If the upload of a
 // large object fails, it deletes the segments, which can take a few seconds after the end of ctx. They stay

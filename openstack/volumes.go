@@ -24,7 +24,7 @@ type Volume struct {
 type VolumeOptions struct {
 	Size int // GiB
 	Name string
-	// Type is a volume type of the cloud. Default: that of the cloud.
+	// Type is a volume type of the cloud. Empty means the cloud's default type.
 	Type             string
 	AvailabilityZone string
 	Metadata         map[string]string

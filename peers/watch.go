@@ -64,8 +64,8 @@ const (
 // An error does not end the stream: a file that is missing, unreadable, half written or not valid
 // (see [Peers.Validate]) is reported once for each distinct state that lasts, and the last good
 // list stays. The next good list comes even if it is the same as before, so that an alarm can be
-// cleared; other than that, a file written again with the same list is no change. The errors are
-// [*InvalidError] for invalid content, and those of [LoadFrom] otherwise; a missing file matches
+// cleared; otherwise, writing the same list again does not count as a change. The errors are
+// [*InvalidError] for invalid content, and the errors of [LoadFrom] otherwise; a missing file matches
 // [fs.ErrNotExist].
 //
 // The stream ends when ctx does or the caller breaks out of the loop. It runs in the caller's
@@ -75,7 +75,7 @@ func Watch(ctx context.Context, path string) iter.Seq2[Change, error] {
 	return WatchWith(ctx, WatchOptions{Debounce: watchDebounce}, path)
 }
 
-// WatchWith is [Watch] with options and any number of paths, such as those of [SearchPaths]. It
+// WatchWith is [Watch] with options and any number of paths, such as the result of [SearchPaths]. It
 // reads the first of them that exists. Once that has held a good list, it follows this file alone:
 // if the file is removed, no other takes its place. Without a path the stream is one error.
 func WatchWith(ctx context.Context, opts WatchOptions, paths ...string) iter.Seq2[Change, error] {

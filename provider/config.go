@@ -41,11 +41,11 @@ type ConfigData struct {
 	ServiceName string `json:"service_name"`
 	// CoordinatorURL is where the provider sends requests.
 	CoordinatorURL string `json:"coordinator_url"`
-	// DefaultPriority is that of tasks without one. Lower values are preferred.
+	// DefaultPriority is the priority of tasks that set none. Lower values are preferred.
 	DefaultPriority uint `json:"default_priority"`
 	// LogLevel is debug, info, warning or error.
 	LogLevel string `json:"log_level"`
-	// DefaultTimeout is that of tasks without one, in seconds.
+	// DefaultTimeout is the timeout of tasks that set none, in seconds.
 	DefaultTimeout uint64 `json:"default_timeout"`
 	// RequestTimeout is how long to wait for responses, in seconds; 0 means one minute.
 	RequestTimeout uint64 `json:"request_timeout"`

@@ -25,8 +25,8 @@
 //	provider -n simple -u unix:///tmp/mistify/coordinator/alpha.sock
 //	kith call CPUInfo '{"guest_id": "a"}'
 //
-// The name of a provider (-n) must differ from that of the node. Handlers call tasks of other providers, and functions
-// of the cluster, through the coordinator, which the agent is: see package acomm and [Server.Tracker].
+// The name of a provider (-n) must differ from the node's name. Handlers call tasks of other providers, and functions
+// of the cluster, through the agent, which is the coordinator: see package acomm and [Server.Tracker].
 //
 // # Differences from the original
 //

@@ -61,9 +61,9 @@ type state struct {
 // not, or until ctx ends. It waits for an agent and for a majority. ctx limits only that wait; the
 // contexts of cfg.Health have its values.
 //
-// After an error there is no registration. Errors are [ErrInvalid], those of group.Group.Join, such
-// as group.ErrTaken if this node has the address already, and an agent's refusal of the token. Once
-// Register has succeeded, the registration retries after any error; see [Registration.Err].
+// After an error there is no registration. Errors are [ErrInvalid], the errors of group.Group.Join,
+// such as group.ErrTaken if this node has the address already, and an agent's refusal of the token.
+// Once Register has succeeded, the registration retries after any error; see [Registration.Err].
 func (r *Registry) Register(ctx context.Context, name string, cfg Config) (*Registration, error) {
 	const op = "register service"
 	record, err := cfg.record(name)

@@ -16,10 +16,11 @@ type View struct {
 	// Withdrawn take no requests; each has a reason. Members of the service's group that are not
 	// valid registrations are here, too, without an address.
 	Withdrawn []Instance `json:"withdrawn"`
-	// Fallback are those of Withdrawn that have served, and have not withdrawn on purpose. Try them
-	// if no instance serves: a shared dependency can fail all checks while most requests still work.
+	// Fallback has the instances in Withdrawn that have served before, and have not withdrawn on
+	// purpose. Try them if no instance serves: a shared dependency can fail all checks while most
+	// requests still work.
 	Fallback []Instance `json:"fallback,omitempty"`
-	// Revision is that of the cluster's state when the view was read.
+	// Revision is the cluster's revision when the view was read.
 	Revision uint64 `json:"revision"`
 	// Stale means that no majority confirms the view, so it may be out of date.
 	Stale bool `json:"stale"`
@@ -29,7 +30,7 @@ type View struct {
 type Instance struct {
 	// Address is host:port.
 	Address string `json:"address"`
-	// Labels are those of [Config].
+	// Labels are the labels from the instance's [Config].
 	Labels map[string]string `json:"labels,omitempty"`
 	// Node is the node that has registered the instance, or the agent through which a client has.
 	Node string `json:"node"`

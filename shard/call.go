@@ -34,7 +34,7 @@ const minCallPause, maxCallPause = time.Millisecond, 100 * time.Millisecond
 //
 // Errors: [ErrNoOwner] or [ErrNoWorkers] together with the cause of ctx, if ctx ends while the call
 // waits, and with the failure of the shard if the workers report one; [ErrCount]; [ErrInvalid];
-// and those of kith's Node.Request.
+// and the errors of kith's Node.Request.
 func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return call{set: s, index: s.Of(key), key: key}.do(ctx, body, opts)
 }

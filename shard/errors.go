@@ -32,7 +32,8 @@ var (
 
 // CountError contains the two counts of an [ErrCount].
 type CountError struct {
-	// Count is the count of this call, and Actual that of the workers, or 0 during [Reshard].
+	// Count is the count of this call, and Actual the count that the workers use. Actual is 0 during
+	// [Reshard].
 	Count, Actual int
 	// Node runs a worker that uses Actual.
 	Node string

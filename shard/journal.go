@@ -140,14 +140,14 @@ func openJournal[State, Event any](ctx context.Context, s Owned, apply journal.A
 // Append blocks until then, or until ctx or the shard ends. It works while the shard drains. If a
 // reply of the cluster is lost, it finds out what has happened. So the outcome of an error is unknown
 // only if ctx or the shard ends during the write. Then the event takes effect once or never, and
-// before that of any later Append. Once the shard has ended, every error matches kv.ErrNotHeld.
+// before the event of any later Append. Once the shard has ended, every error matches kv.ErrNotHeld.
 //
 // After other errors the event has no effect:
 //   - [ErrInvalid]: the event cannot be encoded, or the function has panicked or hung at it.
 //   - kv.ErrTooLarge: see [MaxEvent].
 //   - kv.ErrQuota: the cluster's quota has no room, even with a snapshot in place of the events.
 //   - kv.ErrNotHeld: the shard is lost.
-//   - those of all calls to the cluster.
+//   - the errors of all calls to the cluster.
 func (j *Journal[State, Event]) Append(ctx context.Context, event Event) error {
 	_, err := j.journal.Append(ctx, event, journal.Request{})
 	return outcome.With(appendOp, j.name, err, outcome.Unknown)

@@ -48,8 +48,8 @@ func StrictRequestIDs() MachineOption {
 	return func(o *machineOptions) { o.journal.StrictIDs = true }
 }
 
-// OpenMachine is [OpenJournal] for a function that returns a result, and blocks and fails as that
-// does. Each opens the journals of the other.
+// OpenMachine is [OpenJournal] for a function that returns a result, and blocks and fails in the
+// same way. Either function can open a journal that the other has written.
 //
 // Result has the rules of State and Event, so it cannot be an error: put a refusal into a field.
 // Callers get a copy that was decoded from its JSON, so it may point into the state.

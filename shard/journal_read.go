@@ -14,9 +14,9 @@ import (
 // HandleRead makes a machine answer the calls of [Read] with this name. Call it before
 // [Machine.Serve]. It does not block. A second call with the same name replaces the function.
 //
-// fn runs as that of [Machine.Read] does, and must not change the state. Its reply may point into
-// the state. Query and Reply have the rules of events and results. The name has 1 to 128 bytes
-// without spaces. Otherwise HandleRead fails with [ErrInvalid].
+// fn runs like the function passed to [Machine.Read], and must not change the state. Its reply may
+// point into the state. Query and Reply have the rules of events and results. The name has 1 to 128
+// bytes without spaces. Otherwise HandleRead fails with [ErrInvalid].
 func HandleRead[State, Event, Result, Query, Reply any](m *Machine[State, Event, Result], name string, fn func(state *State, query Query) Reply) error {
 	const op = "handle read"
 	if m == nil || fn == nil {
@@ -35,7 +35,7 @@ func HandleRead[State, Event, Result, Query, Reply any](m *Machine[State, Event,
 //   - [ErrInvalid]: the owner has no read with this name, does not know a field of the query, or its
 //     function has panicked. An owner of release 0.6.0 says that it cannot decode the event.
 //   - transport.ErrEncoding: the reply does not fit Reply. Unknown fields are ignored.
-//   - those of [Set.Call].
+//   - the errors of [Set.Call].
 func Read[Reply, Query any](ctx context.Context, to Sender, key, name string, query Query) (reply Reply, _ error) {
 	const op = "read shard"
 	body, err := journal.EncodeRead(name, query)

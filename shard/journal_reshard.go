@@ -47,8 +47,8 @@ type Journals interface {
 // unfinished UndoReshard needs, and none if it goes through a node before release 0.7.0.
 //
 // Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
-// old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also
-// if they stay or split panics; [ErrUnreadable]; and those of writing keys.
+// old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also if
+// those workers stay or split panics; [ErrUnreadable]; and the errors of writing keys.
 func Reshard[State, Event, Result any](ctx context.Context, set Journals, apply func(state *State, event Event) Result, split func(from *State, to func(key string) *State)) error {
 	const op = "reshard"
 	if set == nil || apply == nil || split == nil {
@@ -79,8 +79,8 @@ var (
 // meanwhile, raise the quota and call it again with force.
 //
 // It blocks until it is done, or until ctx ends. If it is interrupted, call it again with force.
-// Errors are [ErrNoFormerJournals], [ErrJournalsChanged], [ErrInvalid] while the set has workers, and
-// those of writing keys.
+// Errors are [ErrNoFormerJournals], [ErrJournalsChanged], [ErrInvalid] while the set has workers,
+// and the errors of writing keys.
 func UndoReshard(ctx context.Context, set Journals, force bool) (count int, _ error) {
 	const op = "undo reshard"
 	admin, err := adminOf(set)

@@ -119,7 +119,8 @@ func MaxMoves(n int) Option {
 }
 
 // HandlerOptions applies options such as transport.Concurrency to the calls of all shards of the
-// set on this node together. If the node has several workers of the set, those of the first apply.
+// set on this node together. If the node has several workers of the set, the options of the first
+// worker apply.
 func HandlerOptions(options ...transport.HandleOption) Option {
 	return func(s *Set) {
 		s.handlerOptions = slices.Clone(options)

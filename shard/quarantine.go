@@ -20,12 +20,12 @@ func (s *Set) retryKey(index int) string { return fmt.Sprintf("kith/retries/%s/%
 
 // Retry ends the pause of these shards in quarantine, or of all if you name none. They are tried one
 // after the other, beginning within a few seconds. When one runs, all that have killed no worker are
-// tried together. It returns those that are in quarantine, sorted, and ignores the others. Any node
-// can call it.
+// tried together. Retry returns the shards that are in quarantine, sorted, and ignores the others.
+// Any node can call it.
 //
 // Retry blocks until the cluster has recorded that, or until ctx or the node ends. It does not wait
 // for the trials, which [Set.Status] shows. Errors are [ErrInvalid] for an index that the set does
-// not have, those of Status, and those of writing a key.
+// not have, and the errors of Status and of writing a key.
 func (s *Set) Retry(ctx context.Context, indexes ...int) (retried []int, err error) {
 	const op = "retry shards"
 	if s.invalid != nil {

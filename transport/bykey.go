@@ -26,8 +26,8 @@ type Shards struct {
 // KeyHandler is a [Handler] for a call by key.
 type KeyHandler func(ctx context.Context, key string, request Message) (Message, error)
 
-// ForShards makes a handler that of a set of shards. One shard then cannot take all of [Concurrency]
-// or [Queue]. Applications call Shard.Handle.
+// ForShards marks a handler as serving a set of shards. One shard then cannot take all of
+// [Concurrency] or [Queue]. Applications call Shard.Handle.
 func ForShards(s Shards) HandleOption { return func(o *handleOptions) { o.shards = &s } }
 
 // admit returns the handler that admits requests, and passes them to h. The header ShardKey costs
@@ -76,7 +76,7 @@ func hideKey(h Handler) Handler {
 type KeyCall struct {
 	// Owner is the node that is expected to run the call, "" if there is none yet.
 	Owner string
-	// Subject is that of the set.
+	// Subject is the set's subject.
 	Subject string
 	// Key and Body are the caller's.
 	Key  string

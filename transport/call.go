@@ -10,17 +10,17 @@ import (
 // Call sends a request to a node that handles the subject and returns its reply. Message.Peer is
 // the node's name, also if the handler has failed.
 //
-// It chooses the handler with the lowest [Priority]; among equal ones that of this node, then that
-// of the peer with the fewest requests of this node in progress. It asks the next one only if the
-// first certainly did not run the request: the peer cannot be reached, is overloaded or has removed
-// the handler. With [Idempotent] it also retries requests whose outcome is unknown; if no later
-// attempt runs, the error is that of the last attempt that may have run. With [LeaderOf], only the
-// leader of a group is asked. With [Nearest], distance counts before load.
+// It chooses the handler with the lowest [Priority]. Among equal handlers it prefers this node, and
+// then the peer with the fewest requests from this node in progress. It asks the next one only if
+// the first certainly did not run the request: the peer cannot be reached, is overloaded or has
+// removed the handler. With [Idempotent] it also retries requests whose outcome is unknown; if no
+// later attempt runs, it returns the error of the last attempt that may have run. With [LeaderOf],
+// only the leader of a group is asked. With [Nearest], distance counts before load.
 //
 // It blocks until the reply arrives or ctx ends. If no node handles the subject, it fails with
 // ErrNoHandler. Before that it waits up to a second for peers that are not connected, unless
-// [FailFast] is set. Peers learn of a new handler within about a round trip. The other errors are
-// those of Request.
+// [FailFast] is set. Peers learn of a new handler within about a round trip. Call also has the
+// errors of Request.
 //
 // In a fleet, the hubs report the handlers, and ErrNoHandler takes a tenth of a second at the first
 // call of a subject. Among equal handlers, Call prefers those to which it has a connection, and

@@ -27,7 +27,8 @@ var (
 	// ErrTooLarge means that a message exceeds the size limit. If it is the reply, the
 	// handler has run and the outcome is done.
 	ErrTooLarge = outcome.ErrTooLarge
-	// ErrOverloaded means that a limit on concurrent work is reached, here or at the peer. Nothing ran.
+	// ErrOverloaded means that a limit on concurrent work is reached, on this node or on the peer.
+	// Nothing ran.
 	ErrOverloaded = outcome.ErrOverloaded
 	// ErrClosed means that this messenger was closed. Requests in flight may have run.
 	ErrClosed = outcome.ErrClosed

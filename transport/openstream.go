@@ -25,7 +25,7 @@ func (m *Messenger) HandleStream(subject string, h StreamHandler, opts ...Handle
 
 // OpenStream opens a stream to the peer's handler. It waits until ctx ends for a connection
 // and for the peer to accept the stream; afterwards ctx has no influence on the stream,
-// which lives until Close or the end of the connection. Its errors are those of Request.
+// which lives until Close or the end of the connection. OpenStream fails as Request does.
 func (m *Messenger) OpenStream(ctx context.Context, peer, subject string, opts ...CallOption) (*Stream, error) {
 	o := applyOptions(opts)
 	request := Message{Subject: subject, Header: withTrace(ctx, o.header)}

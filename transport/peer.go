@@ -46,7 +46,7 @@ type PeerStatus struct {
 	Since time.Time
 	// Endpoint is the address that the engine dials.
 	Endpoint string
-	// Incarnation is that of the current or last connection; 0 if there was none.
+	// Incarnation is the peer's incarnation on the current or last connection; 0 if there was none.
 	Incarnation uint64
 	// Err says why the last connection ended or the last attempt failed. It is kept when a later attempt succeeds.
 	Err error

@@ -188,7 +188,7 @@ func notSent(err error) error {
 
 // Send passes a message to the peer's handler and expects no reply. It waits for a connection until ctx ends. It
 // returns nil when a live connection has accepted the message: whether it arrives and finds a handler is not
-// reported. After an error, which is one of those of Request, nothing was sent.
+// reported. Send has the same errors as Request. After an error, nothing was sent.
 //
 // A peer that has called Drain counts as down, so Send waits for its next run. Once this node drains,
 // too, Send to such a peer fails at once.

@@ -39,10 +39,10 @@ type SubjectStats struct {
 	Stream bool `json:"stream,omitempty"`
 	// Priority is the one given to Handle; see Messenger.Call.
 	Priority int `json:"priority"`
-	// Running is the number of calls in progress, Waiting that of queued ones.
+	// Running is the number of calls in progress, and Waiting the number of queued calls.
 	Running int `json:"running"`
 	Waiting int `json:"waiting"`
-	// Handled counts calls that ran, Failed those of them that returned an error or
+	// Handled counts calls that ran, and Failed the calls that returned an error or
 	// panicked. Refused counts calls that never ran.
 	Handled uint64 `json:"handled"`
 	Failed  uint64 `json:"failed"`

@@ -17,8 +17,8 @@ var ErrEncoding = errors.New("kith: invalid JSON")
 // it cannot decode. Its function has not run.
 const CodeBadRequest = "bad request"
 
-// CallFunc sends a body to the handler that a name selects. kith's Node.Call is one, where the name
-// is a subject, and so is the method Call of a set of shards, where it is a key.
+// CallFunc sends a body to the handler that a name selects. For kith's Node.Call, the name is a
+// subject. For the method Call of a set of shards, it is a key.
 type CallFunc func(ctx context.Context, name string, body []byte, opts ...CallOption) (Message, error)
 
 // RequestFunc sends a body to the handler of a peer. kith's Node.Request is one.
@@ -29,7 +29,7 @@ type RequestFunc func(ctx context.Context, peer, subject string, body []byte, op
 //
 // An empty body is the zero Request. Unknown fields are ignored, so that callers can be upgraded
 // first. A body that cannot be decoded is refused with the code [CodeBadRequest]. Errors of fn reach
-// the caller as those of any [Handler]. fn finds the caller and the headers with [MessageOf].
+// the caller like the errors of any [Handler]. fn finds the caller and the headers with [MessageOf].
 func TypedHandler[Request, Reply any](fn func(context.Context, Request) (Reply, error)) Handler {
 	if fn == nil {
 		return nil // Handle rejects it

@@ -18,7 +18,7 @@ import (
 )
 
 // This file keeps the command lines of 0.2.0 working. Help and completion do not show them.
-// docs/reference/upgrading-0.2.md lists their replacements.
+// docs/reference/older-upgrades.md lists their replacements.
 
 // warnDeprecated names the replacement of an old form, to people only: in a script, cron would
 // mail the line, and 2>&1 would mix it into the output.

@@ -77,7 +77,7 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	return nil
 }
 
-// Unlock releases a lock. It is no error if the lock was lost. If ctx ends first, it fails, and
+// Unlock releases a lock. It is not an error if the lock was lost. If ctx ends first, it fails, and
 // releasing continues in the background.
 func (s *Storage) Unlock(ctx context.Context, name string) error {
 	held := s.take(name)

@@ -22,7 +22,7 @@ const retryPause = time.Second
 const firstViewTimeout = time.Second
 
 // NewResolver returns a resolver for grpc.WithResolvers, which any number of connections may share.
-// The registry is that of a node or of a client, and must not be nil.
+// The registry belongs to a node or a client, and must not be nil.
 //
 // The target "kith:///NAME" stands for the instances of a service that have not withdrawn, and
 // "kith:///NAME?zone=a&version=2" for those with all these labels. The calls of a connection with

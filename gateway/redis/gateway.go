@@ -70,10 +70,11 @@ type Options struct {
 type Status struct {
 	// Problem is why the gateway cannot serve all requests, "" if it can. It joins [Gateway.Problems].
 	Problem string `json:"problem,omitempty"`
-	// Running is the number of functions that run, and Waiting that of replies without a subscriber.
+	// Running is the number of functions that run. Waiting is the number of replies that wait for a
+	// subscriber.
 	Running int `json:"running"`
 	Waiting int `json:"waiting"`
-	// Calls counts the requests that were answered, and Failed those of them that were answered with an error.
+	// Calls counts the requests that were answered, and Failed the requests that were answered with an error.
 	Calls  uint64 `json:"calls"`
 	Failed uint64 `json:"failed"`
 }

@@ -18,8 +18,8 @@
 // coordinator_url is the coordinator's socket, such as unix:///run/kith/coordinator/alpha.sock. The node handles its
 // tasks, so that all nodes can call them. When the provider stops or is killed, the node removes them within half a
 // second. Start its successor after the process has ended: calls in progress fail when another one listens at the socket.
-// The name of a provider must differ from those of the nodes on its machine. Functions whose names cannot be those of
-// directories are available through the coordinator only.
+// The name of a provider must differ from the names of the nodes on its machine. A function whose name is not a
+// valid directory name is available only through the coordinator.
 //
 // # Protocol
 //

@@ -7,7 +7,8 @@ import (
 )
 
 // Hang makes all writes and syncs block, as a device does that has stopped answering. They continue
-// after Heal. After Kill or Crash they fail with ErrGone, and those of the next mount block again.
+// after Heal. After Kill or Crash they fail with ErrGone, and the writes and syncs of the next mount
+// block again.
 func (d *Disk) Hang() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -166,7 +166,8 @@ type openDir struct {
 	path string
 }
 
-// OpenDir implements disk.FS. Its kind is Open, that of the returned Sync SyncDir.
+// OpenDir implements disk.FS. It counts as the kind Open, and the Sync of its result as the kind
+// SyncDir.
 func (m *mount) OpenDir(dir string) (disk.Dir, error) {
 	err := m.d.do(m.life, Open, dir, func(fault error) error {
 		if fault == nil && m.d.dirs[filepath.Clean(dir)] == nil {

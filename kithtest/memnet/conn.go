@@ -140,7 +140,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// CloseWrite ends this direction of the stream, as that of *net.TCPConn does.
+// CloseWrite ends this direction of the stream, like [net.TCPConn.CloseWrite].
 func (c *conn) CloseWrite() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()

@@ -38,8 +38,8 @@ func cloneNames(names map[string][]netip.Addr) map[string][]netip.Addr {
 	return clone
 }
 
-// SetDNS sets how the lookups of this host are answered, also those of Dial and those that are
-// blocked. [Network.Heal] does not change it.
+// SetDNS sets how the lookups of this host are answered, including lookups by Dial and lookups that
+// are blocked. [Network.Heal] does not change it.
 func (h *Host) SetDNS(dns DNS) {
 	dns.Names = cloneNames(dns.Names)
 

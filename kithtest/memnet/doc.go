@@ -38,7 +38,7 @@
 //
 // A stream that is closed with unread bytes, or that receives bytes after it was closed, is reset:
 // the other end reads what had arrived, then gets ECONNRESET. Connections have the method
-// CloseWrite, and listeners SetDeadline, like those of package net.
+// CloseWrite, and listeners SetDeadline, as in package net.
 //
 // A packet is delivered, delayed, duplicated or dropped. A socket queues up to 1024 packets and drops
 // the rest. A host reaches itself over a perfect path that cannot be cut.

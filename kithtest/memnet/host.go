@@ -14,7 +14,8 @@ import (
 // Host is a machine on a network, with one address besides its loopback addresses, and one program.
 // Its methods are safe for concurrent use.
 //
-// Errors are like those of package net: *net.OpError around net.ErrClosed, os.ErrDeadlineExceeded or a syscall.Errno.
+// Errors have the same form as in package net: *net.OpError around net.ErrClosed, os.ErrDeadlineExceeded or a
+// syscall.Errno.
 type Host struct {
 	net      *Network
 	addr     netip.Addr
@@ -140,7 +141,7 @@ func (h *Host) pathLocked(to netip.Addr) *path {
 // do its dials until it is started again, that is, until Listen, ListenPacket or Start is called. Kill ends a pause.
 //
 // A real kernel sends a FIN instead of the reset if the program has read all that had arrived. The
-// peer's error then also matches io.EOF with errors.Is, which that of a reset never does.
+// peer's error then also matches io.EOF with errors.Is. The error of a reset never does.
 //
 // What remains of the old program must be stopped before the new one starts; the host cannot distinguish them.
 func (h *Host) Kill() {

@@ -45,7 +45,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return nil, l.opError("accept", net.ErrClosed)
 }
 
-// SetDeadline limits Accept, as that of *net.TCPListener does.
+// SetDeadline limits Accept, like [net.TCPListener.SetDeadline].
 func (l *listener) SetDeadline(t time.Time) error {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
@@ -83,7 +83,7 @@ func (l *listener) closeLocked(closeConn func(*conn)) {
 // nothing listens, and with EHOSTUNREACH for an address without a [Host].
 //
 // The addresses of a name are tried in order, each with an equal share of the time that ctx has
-// left. If all fail, the error is that of the first.
+// left. If all fail, Dial returns the error of the first address.
 func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	all, err := h.resolveAll(ctx, address, loopback(h.addr))
 	if err != nil {

@@ -44,7 +44,8 @@ const (
 type FloatingIP struct {
 	Client  *openstack.Client
 	Address string // such as 203.0.113.7
-	// FixedIP is the address of this server in its network. Lead takes that of the node in the peers list by default.
+	// FixedIP is the address of this server in its network. By default, Lead takes the node's address from the peers
+	// list.
 	FixedIP string
 	// Network is the name or ID of this server's network. It is needed only if ports in several
 	// networks have FixedIP, and neither this machine's MAC addresses nor the routers identify one.
@@ -68,9 +69,9 @@ type Node interface {
 // The address stays where it is when fn returns, until the next leader takes it. The key floating-ip/ADDRESS contains
 // the name of the node.
 //
-// Errors are those of group.Group.Lead and, before this node joins the group, those of finding the address and the port
-// of this server. It is also an error if FixedIP has another floating IP of the same network that kith does not manage:
-// the cloud allows only one, and Lead does not take it away.
+// Lead fails as group.Group.Lead does. Before this node joins the group, Lead also fails if it cannot find the address
+// or the port of this server. It is also an error if FixedIP has another floating IP of the same network that kith
+// does not manage: the cloud allows only one, and Lead does not take it away.
 func (f FloatingIP) Lead(ctx context.Context, node Node, name string, fn func(context.Context) error, options ...group.Option) error {
 	f.FixedIP = cmp.Or(f.FixedIP, node.Self().Host())
 	logger := cmp.Or(f.Logger, slog.Default())

@@ -42,7 +42,7 @@ var ErrIncomplete = errors.New("the list of servers is incomplete")
 // Servers are the peers of a cluster: the servers of a project whose metadata contains kith-cluster=NAME. Client and
 // Cluster are required.
 //
-// The name of a peer is that of the server. Its message port is in the metadata kith-port, and its precedence ID in
+// A peer has the name of its server. Its message port is in the metadata kith-port, and its precedence ID in
 // kith-pid. Without that, the precedence ID is a number made from the server's ID, so that it is the same wherever the
 // list is made.
 type Servers struct {
@@ -63,7 +63,7 @@ type Servers struct {
 // Peers returns the present list, sorted by PID. It blocks until the compute service has answered or ctx ends.
 //
 // Errors are [ErrIncomplete], a *peers.InvalidError with all faults of the list, for example because there is no such
-// server or two have the same name, and those of the client.
+// server or two have the same name, and the errors of the client.
 func (s Servers) Peers(ctx context.Context) (*peers.Peers, error) {
 	list, _, err := s.next(ctx, nil)
 	return list, err

@@ -85,7 +85,7 @@ func (req *Request) Respond(resp *Response) error {
 
 // Response is the result of a task, or its error.
 type Response struct {
-	// ID is that of the request.
+	// ID is the request's ID.
 	ID string `json:"id"`
 	// Result is nil if there is an error or no result.
 	Result *json.RawMessage `json:"result"`
