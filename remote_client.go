@@ -28,8 +28,9 @@ import (
 // released.
 //
 // After a move to another node, call [Client.Close] on the old handle, not Release, which would
-// release a named lock for all handles. Calls of Acquire and Lead that still run on the old handle
-// keep the slot until their contexts end.
+// release a named lock for all handles. The others then stop only when their node learns of it, or at
+// their deadline. Calls of Acquire and Lead that still run on the old handle keep the slot until
+// their contexts end.
 //
 // A program in another process must keep its own deadline: the TTL after it has sent the last
 // renewal that succeeded, minus 1 %, minus the time that it needs to stop.

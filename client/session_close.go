@@ -21,7 +21,7 @@ const sharedPollInterval = 100 * time.Millisecond
 // ends. A second Close returns the first result.
 //
 // If another program with the same ID holds something, Close revokes that first, and waits until it
-// is released or a TTL has passed.
+// is released or a TTL has passed. It can miss a slot that the other program takes meanwhile.
 func (s *Session) Close(ctx context.Context) error { return s.close(ctx, s.shared) }
 
 // close is Close. Unless shared is set, it does not ask whether other programs use the session.

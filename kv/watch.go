@@ -63,7 +63,8 @@ const maxChanges = 256
 // with the first change after that revision. Changes are complete and in order. If the cluster no longer
 // remembers some of them, because after is too old or the reader is too slow, or if the cluster has not
 // reached the revision because it lost its state, there is a Resync, and the current state follows. While it is
-// being read, the node keeps it in memory, also values that have been replaced since.
+// being read, the node keeps it in memory, also values that have been replaced since. There is no Resync if a
+// new cluster has already passed the given revision.
 //
 // Watch blocks as Get does at first. From then on it reads this node's copy, also while there is no majority.
 // If the node loses its state or is removed, the stream waits, and continues when the node is a member again.

@@ -72,7 +72,9 @@ type Journal[State, Event any] struct {
 //   - [ErrCount]: the set's journals were written with another number of shards.
 //   - kv.ErrNotHeld: the shard is lost.
 //
-// Return the error from the shard's function, so that another worker tries.
+// An error changes nothing. Return it from the shard's function, so that another worker tries.
+// OpenJournal does not notice deleted keys of the latest events, a new value in a known field, or
+// what your UnmarshalJSON ignores.
 func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(state *State, event Event)) (*Journal[State, Event], error) {
 	if apply == nil {
 		return openJournal[State, Event](ctx, s, nil, journal.Options{})
