@@ -37,7 +37,7 @@ func (r report) failure() string {
 const heartbeat = 100 * time.Millisecond
 
 // regressions returns the figures in which now is worse than before, by their names in
-// testdata/README.md, with their values.
+// testdata/differences.txt, with their values.
 //
 // A program that did not work before has none. The margins cover the order of goroutines and the
 // phases of timers, which differ from run to run.
