@@ -109,8 +109,8 @@ type ConsensusStatus struct {
 	// until you call [Node.TrustRefusals].
 	RefusalsForged bool `json:"refusals_forged,omitempty"`
 	// UndetectableCrashes has the nodes whose locks may pass on only after the session's TTL when they
-	// crash, as behind a proxy: for each name, the reason in words. A voter knows that of all nodes,
-	// and any other node of itself.
+	// crash, as behind a proxy: for each name, the reason in words. A voter reports on all nodes, and
+	// any other node only on itself.
 	UndetectableCrashes map[string]string `json:"undetectable_crashes,omitempty"`
 	// FeatureLevel is the cluster's feature level, 0 before there is a replica. Releases that do
 	// not support it cannot be members.
@@ -182,7 +182,8 @@ type ConsensusMember struct {
 	// Reach is the number of voters that this voter last reported to reach, including itself, 0 if
 	// unknown. Only the leader sets it, for the other voters.
 	Reach int `json:"reach,omitzero"`
-	// SchedulingDelay is that of the member, as far as it has reported one to the answering node.
+	// SchedulingDelay is the member's scheduling delay, as far as it has reported one to the answering
+	// node.
 	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
 	// SnapshotSent is how many bytes of a snapshot the member has received so far.
 	SnapshotSent int64 `json:"snapshot_sent,omitzero"`

@@ -16,9 +16,8 @@ import (
 // same deadline, and its context ends when ctx does. A node can send requests to itself. The body
 // must not be changed after the call.
 //
-// A request runs at most once and is never repeated. The errors are those of
-// [transport.Messenger.Request], and [ErrNoMessages]; [OutcomeOf] reports whether the handler has
-// run.
+// A request runs at most once and is never repeated. It fails as [transport.Messenger.Request] does,
+// or with [ErrNoMessages]; [OutcomeOf] reports whether the handler has run.
 func (n *Node) Request(ctx context.Context, peer, subject string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return n.messages.Request(ctx, peer, subject, body, opts...)
 }
@@ -75,7 +74,7 @@ func (n *Node) HandleStream(subject string, fn transport.StreamHandler, opts ...
 func (n *Node) Unhandle(subject string) { n.messages.Unhandle(subject) }
 
 // OpenStream opens a stream to a peer's handler: bytes in both directions, in order, with
-// half-close and deadlines. ctx bounds the opening only. The errors are those of [Node.Request].
+// half-close and deadlines. ctx bounds the opening only. It fails as [Node.Request] does.
 func (n *Node) OpenStream(ctx context.Context, peer, subject string, opts ...transport.CallOption) (*transport.Stream, error) {
 	return n.messages.OpenStream(ctx, peer, subject, opts...)
 }

@@ -16,8 +16,8 @@ import (
 // with it. The copy has no deleted or replaced values of keys.
 //
 // Backup blocks until w has accepted everything; the end of ctx stops it between two writes to w.
-// After an error w has an incomplete copy, or nothing. Errors: those of [Node.Ready], of w, and the
-// cause of ctx.
+// After an error w has an incomplete copy, or nothing. It returns the errors of [Node.Ready] and of
+// w, and the cause of ctx.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	return outcome.With("back up", "", n.backup(ctx, w), NotDone)
 }
@@ -35,7 +35,7 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 // progress wait a moment; none fails.
 //
 // Errors: [kv.ErrInvalid] if there is no such voter, transport.ErrUnreachable if it does not
-// answer, those of [Node.Ready], and the cause of ctx.
+// answer, the errors of [Node.Ready], and the cause of ctx.
 func (n *Node) TransferLeader(ctx context.Context, name string) error {
 	replica, err := n.raft.Replica(ctx)
 	if err == nil {
@@ -97,8 +97,7 @@ func (n *Node) SetLimits(ctx context.Context, l Limits) error {
 // connections on behalf of live nodes any more; otherwise the next wrong report can give a lock to
 // a second holder for up to the SessionTTL.
 //
-// It blocks until the change is committed or ctx ends. Its errors are those of a write to
-// [Node.KV].
+// It blocks until the change is committed or ctx ends. It fails as a write to [Node.KV] does.
 func (n *Node) TrustRefusals(ctx context.Context) error {
 	replica, err := n.raft.Replica(ctx)
 	if err != nil {

@@ -33,7 +33,7 @@ const (
 
 // Client sends requests to the HTTP API of an agent. It is safe for concurrent use.
 //
-// The methods for keys and messages mean the same as those of [kv.Store] and kith.Node. Errors
+// The methods for keys and messages mean the same as in [kv.Store] and kith.Node. Errors
 // contain the outcome, see [OutcomeOf], and match the errors that the agent's node returned:
 // ErrNoQuorum, kv.ErrTooLarge, a *kv.ConflictError and so on. An [*UnreachableError] means that no
 // agent replied, and a [*ReplyError] that it refused the request. Without a deadline in the
@@ -198,7 +198,7 @@ func (c *Client) As(id string) *Client {
 	return &as
 }
 
-// Stale returns a client whose reads are answered from the agent's own copy, like those of
+// Stale returns a client whose reads are answered from the agent's own copy, as with
 // [kv.Store.Stale]. It shares c's connections.
 func (c *Client) Stale() *Client {
 	stale := *c

@@ -12,8 +12,9 @@ import (
 // node. [Client.IfHeld] returns one. It is safe for concurrent use.
 //
 // The cluster checks the fences when it commits a change. If one does not hold, the error matches
-// [kv.ErrNotHeld] and nothing was changed. An agent older than 0.5.0 rejects the request with an
-// error that matches [kv.ErrInvalid]. Changes through a nil or zero Fenced fail with that error too.
+// [kv.ErrNotHeld] and nothing was changed. If the holder's context has ended, the error can also be
+// its cause. An agent older than 0.5.0 rejects the request with an error that matches
+// [kv.ErrInvalid]. Changes through a nil or zero Fenced fail with that error too.
 type Fenced struct {
 	c      *Client
 	fences []string

@@ -56,7 +56,7 @@ type Reply struct {
 }
 
 // Request sends a request to the peer through the agent, like kith.Node.Request, and returns the
-// reply. The request is never sent twice. Errors match those of the node's method, such as
+// reply. The request is never sent twice. It has the same errors as the node's method, such as
 // transport.ErrUnreachable and *transport.RemoteError.
 func (c *Client) Request(ctx context.Context, peer, subject string, body []byte, o CallOptions) (Reply, error) {
 	r := message("request to "+peer, subject, "/call/"+url.PathEscape(peer)+"/", body, o.Header)
@@ -71,7 +71,7 @@ func (c *Client) Request(ctx context.Context, peer, subject string, body []byte,
 
 // Call calls a function: it sends a request to a node that handles the subject, like
 // kith.Node.Call, and returns the reply. Unless the call is idempotent, the function runs at most
-// once. Errors match those of the node's method, such as transport.ErrNoHandler and
+// once. It has the same errors as the node's method, such as transport.ErrNoHandler and
 // *transport.RemoteError.
 func (c *Client) Call(ctx context.Context, subject string, body []byte, o CallOptions) (Reply, error) {
 	r := message("call", subject, "/functions/", body, o.Header)

@@ -51,7 +51,7 @@ type ShardEvent struct {
 	LoadedID string `json:"loaded_id,omitempty"`
 	// Cause says why the worker must stop its work.
 	Cause string `json:"cause,omitempty"`
-	// Key is the key of a call, and Peer the calling node. Header and Body are those of the request.
+	// Key is the key of a call, and Peer the calling node. Header and Body come from the request.
 	Key    string           `json:"key,omitempty"`
 	Peer   string           `json:"peer,omitempty"`
 	Header transport.Header `json:"header,omitempty"`
@@ -73,7 +73,8 @@ type ShardOptions struct {
 	// Weight and DrainTimeout are the options of package shard with these names.
 	Weight       int
 	DrainTimeout time.Duration
-	// MaxShards and MinWorkers are, too. They and LoadTimeout need an agent of release 0.5.0.
+	// MaxShards and MinWorkers are also options of package shard. They and LoadTimeout need an agent of
+	// release 0.5.0.
 	MaxShards, MinWorkers int
 	// ReportsLoaded says that the function calls [Shard.Loaded], and makes calls wait until then.
 	// Otherwise a shard counts as loaded at once, so kith can neither limit loads nor notice one that
@@ -155,7 +156,7 @@ type Shard struct {
 // Index returns the number of the shard, from 0 to count-1.
 func (s *Shard) Index() int { return s.index }
 
-// Token returns the fencing token. It is higher than that of every earlier owner of this shard.
+// Token returns the fencing token. It is higher than the token of every earlier owner of this shard.
 func (s *Shard) Token() uint64 { return s.token }
 
 // Fence implements [kv.Holder], for [Client.IfHeld] and [kv.IfHeld]. The fence holds until the

@@ -29,10 +29,10 @@ func WithTLS(config *tls.Config) Option {
 	return func(c *Client) { c.setup.tls = config.Clone() }
 }
 
-// WithCAFile makes the client trust the certificates in a PEM file instead of those of the system,
-// and use TLS for addresses without a scheme. Each new connection reads the file again, unless it
-// goes through a proxy. [New] fails if the file has no certificate, or one that cannot be used. It
-// excludes [WithTransport].
+// WithCAFile makes the client trust the certificates in a PEM file instead of the system's
+// certificates, and use TLS for addresses without a scheme. Each new connection reads the file
+// again, unless it goes through a proxy. [New] fails if the file has no certificate, or one that
+// cannot be used. It excludes [WithTransport].
 func WithCAFile(path string) Option {
 	return func(c *Client) { c.setup.caFile = path }
 }

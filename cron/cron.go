@@ -46,7 +46,7 @@ func withClockOf(node Node, options []Option) []Option {
 	return options
 }
 
-// Schedule is one job of [Add], or those of a crontab.
+// Schedule is one job of [Add], or the jobs of a crontab.
 type Schedule struct {
 	node     Node
 	wg       sync.WaitGroup

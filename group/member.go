@@ -35,7 +35,7 @@ type Member struct {
 // node ends. Call Leave to end the membership; it also ends with the node's session.
 //
 // After an error there is no member, so the outcome is always NotDone. Errors are ErrInvalid, ErrTooLarge, ErrQuota, ErrFull,
-// ErrOrder, ErrTaken, and those of all calls to the cluster.
+// ErrOrder, ErrTaken, and the errors of all calls to the cluster.
 func (g *Group) Join(ctx context.Context, options ...JoinOption) (*Member, error) {
 	const op = "join"
 	if g.invalid != nil {
@@ -71,12 +71,12 @@ func (g *Group) Join(ctx context.Context, options ...JoinOption) (*Member, error
 // Name returns the member's name.
 func (m *Member) Name() string { return queue.Name(m.slot.Member()) }
 
-// Token returns the fencing token. It is higher than that of every member that joined before.
+// Token returns the fencing token. It is higher than the token of every member that joined before.
 func (m *Member) Token() uint64 { return m.slot.Token() }
 
 // Context ends when the membership can no longer be relied on, before another member can take its position (S11). The cause is
 // ErrLeft, ErrRevoked, ErrLost, kith.ErrSessionEnded, kith.ErrClosed, or the reason why consensus has stopped on the node. It
-// has the values of Join's context. Its Err and Done look at the clock, as those of a lock's context do.
+// has the values of Join's context. Its Err and Done look at the clock, as in a lock's context.
 func (m *Member) Context() context.Context { return m.slot.Context() }
 
 // Position returns the member's position, as far as this node knows: 0 is the leader's, and -1 means that it is not in the group
@@ -102,7 +102,8 @@ func (m *Member) Wait(ctx context.Context, n int) error {
 }
 
 // Update replaces the member's data. It blocks until that is committed, or until ctx or the node ends. Errors are ErrTooLarge,
-// ErrQuota, those of all calls to the cluster, and if the member is not in the group any more, the cause of that.
+// ErrQuota, the errors of all calls to the cluster, and if the member is not in the group any more, the cause of
+// that.
 func (m *Member) Update(ctx context.Context, data []byte) error {
 	return m.slot.Update(ctx, data)
 }

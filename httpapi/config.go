@@ -21,7 +21,7 @@ const Off = "off"
 type Config struct {
 	// Addr is where the API and the status page are served over TCP, "host:port". "" means a free
 	// port on 127.0.0.1, and [Off] none. Other machines are served only with a token of your own:
-	// TokenFile, ReadTokenFile, or those of Options.
+	// TokenFile, ReadTokenFile, or the tokens in Options.
 	Addr string
 	// Listener, if not nil, is served instead of Addr. Start closes it, also if it fails.
 	Listener net.Listener
@@ -46,10 +46,10 @@ type Config struct {
 	// nothing else, to everyone, without a token or TLS: for orchestrators and Prometheus.
 	HealthAddr string
 	// Metrics, if not nil, has the program's own metrics, such as prometheus.DefaultGatherer.
-	// /metrics serves them together with those of the node.
+	// /metrics serves them together with the node's metrics.
 	Metrics metrics.Gatherer
 
-	// Options are those of the handler: proxies, and tokens that are not in files. Without
+	// Options configures the handler: proxies, and tokens that are not in files. Without
 	// Options.Logger, the server uses the logger of the node.
 	Options Options
 }

@@ -17,7 +17,7 @@
 //	GET /readyz   status 200 while it serves reads and writes, votes if it is to be a voter, and
 //	              meets the conditions of [kith.Node.RequireForReady]; with bootstrap=ok also while
 //	              it waits for other nodes to start: [Readiness]
-//	GET /metrics  metrics for Prometheus, as docs/monitoring.md lists them
+//	GET /metrics  metrics for Prometheus, as docs/reference/metrics.md lists them
 //	GET /ui       the status page, for a browser; its files are below it
 //	GET /nodes    the nodes of the cluster and the missing peers: [Nodes]; as a stream, also
 //	              every change: [NodesEvent]
@@ -84,7 +84,7 @@
 //	POST /retry-shards/{name}    tries the shards in quarantine now
 //	GET  /drained                the nodes that get no shards
 //	PUT  /drained/{name}         moves all shards away from a node; DELETE ends that
-//	GET  /serve-shards/{name}    makes the client a worker of a set; docs/reference/clients.md has the events
+//	GET  /serve-shards/{name}    makes the client a worker of a set; docs/reference/http.md has the events
 //	GET  /functions              the functions that nodes offer: [Functions]
 //	POST /functions/{name}       calls one on any node that offers it; the bodies of request and reply
 //	                             are raw; parameters: timeout, fail-fast, idempotent, nearest, leader-of (a group)
@@ -219,7 +219,7 @@
 //   - /watches: first the present keys, then "synced", then the changes; with after=REVISION the changes after that revision.
 //     The last event of a revision has the revision as its ID, so that a browser resumes there (Last-Event-ID). If the cluster
 //     no longer stores the changes, "resync" comes, and then the present keys.
-//   - /events: "event" for each one, first those of the past.
+//   - /events: "event" for each one, beginning with past events.
 //   - /serve: "ready", then "call" and "cancel".
 //   - /subscribe: "ready" when all connected peers know of the subscription, then "message", and "lag" where messages are
 //     missing.
@@ -273,10 +273,10 @@
 // # Proxies
 //
 // [Options].Proxies forward requests below a path of their own to other servers, with WebSocket and streams. The path
-// is replaced by that of the target, and sent as X-Forwarded-Prefix, beside X-Forwarded-For, -Host and -Proto; the
+// is replaced by the target's path, and sent as X-Forwarded-Prefix, beside X-Forwarded-For, -Host and -Proto; the
 // client's headers of these names are removed. Without a token, or with Options.Local, proxies have the same access checks as the API, and the
-// API refuses requests from web pages, since those of the other servers have its origin. Otherwise everyone can use
-// the proxies, unless Options.ProxyToken is set; the other server has to check its users. The token is never forwarded.
-// If the other server does not answer, the status is 502; if a group has no leader with an address, it is 503. Requests
-// in progress stay with the former leader.
+// API refuses requests from web pages, since the pages of the other servers have the API's origin. Otherwise everyone
+// can use the proxies, unless Options.ProxyToken is set; the other server has to check its users. The token is never
+// forwarded. If the other server does not answer, the status is 502; if a group has no leader with an address, it is
+// 503. Requests in progress stay with the former leader.
 package httpapi

@@ -50,8 +50,8 @@ func IfUnchanged(prefix string, since Revision) Condition {
 
 // Holder is a held lock or a membership of a group: a *lock.Held or a *group.Member.
 type Holder interface {
-	// Fence identifies what is held: kind is "lock" or "group", name that of the lock or group, and token the fencing
-	// token. If first is not 0, a group member must also be among the first members, as many as that.
+	// Fence identifies what is held: kind is "lock" or "group", name is the name of the lock or group, and token is
+	// the fencing token. If first is not 0, a group member must also be among the first members, as many as that.
 	Fence() (kind, name string, token, first uint64)
 }
 
@@ -76,7 +76,8 @@ func IfHeld(h Holder) Condition {
 	return Condition{c}
 }
 
-// Of returns c as a condition on this key. It does not change those of [IfHeld] and [IfUnchanged].
+// Of returns c as a condition on this key. It does not change conditions from [IfHeld] and
+// [IfUnchanged].
 func (c Condition) Of(key string) Condition {
 	e := c.encoded
 	if e == nil || c.is(statepb.Condition_SLOT_HOLDS) || c.is(statepb.Condition_PREFIX_UNCHANGED) {

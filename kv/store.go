@@ -25,7 +25,8 @@ type Entry struct {
 	// other names. Use strings.Clone if you keep only a few of many for a long time.
 	Key   string
 	Value []byte // owned by the caller; nil if it is empty
-	// Revision is that of the last change, Created that of the change that created the key.
+	// Revision is the revision of the last change, and Created the revision of the change that created
+	// the key.
 	Revision, Created Revision
 	// TTL is the time until the key expires, by this node's estimate of the cluster's time; 0: it
 	// does not expire. An overdue key has 1 ms. On a node that is cut off, a stale read shows that
@@ -46,8 +47,8 @@ type Store struct {
 	turns   *turns           // of Update; shared with the result of Stale
 }
 
-// NewStore returns the keys of a node's replica. Only kith itself has one: applications call
-// Node.KV.
+// NewStore is not for programs, which call kith's Node.KV. It returns the keys of a node's replica,
+// which has an internal type.
 func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(turns)} }
 
 // Stale returns a store that reads this node's own copy of the keys, without asking the cluster. The copy is usually

@@ -89,9 +89,10 @@ func (t *Transaction) Else(ops ...Op) *Transaction {
 
 // TxnResult is the result of a transaction.
 type TxnResult struct {
-	// Succeeded is true if all conditions held and the operations of Then were executed, not those of Else.
+	// Succeeded is true if all conditions held and the operations of Then were executed. If it is false,
+	// the operations of Else were executed.
 	Succeeded bool
-	// Revision is that of the change, or the cluster's current one if nothing changed.
+	// Revision is the revision of the change, or the cluster's current one if nothing changed.
 	Revision Revision
 	// Results has one element for each operation that was executed.
 	Results []OpResult
@@ -130,7 +131,7 @@ type OpResult struct {
 	// Found is true if the key of OpGet exists. The next three fields are set in this case.
 	Found bool
 	Value []byte // owned by the caller
-	// Revision is the revision of the key's last change, and Created that of its creation.
+	// Revision is the revision of the key's last change, and Created the revision of its creation.
 	Revision, Created Revision
 	// Sum and TTL are the result of OpAdd, as in [AddResult].
 	Sum int64         `json:",omitzero"`
@@ -140,7 +141,7 @@ type OpResult struct {
 // Commit executes the transaction. It blocks until the transaction is on the disks of a majority and applied on this
 // node, or until ctx or the node ends. If a condition does not hold there is no error, but [TxnResult.Succeeded] is
 // false, and [TxnResult.Failed] names it. Errors are ErrInvalid, ErrTooLarge, ErrQuota, a *BoundError
-// and those of all calls to the cluster.
+// and the errors of all calls to the cluster.
 func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
 	if t == nil {
 		return TxnResult{}, notDone("commit", "", fmt.Errorf("%w: the transaction is nil", ErrInvalid))

@@ -57,8 +57,9 @@ func (c checkedCodec[T]) Decode(data []byte) (value T, err error) {
 }
 
 // View reads and writes the keys with a prefix, with values of one type. Its keys omit the prefix; errors
-// contain it. Methods block and fail as those of [Store]. In addition, a value that cannot be encoded
-// fails with ErrInvalid, and one that cannot be decoded with a *DecodeError. It is safe for concurrent use.
+// contain it. Methods block and fail like the methods of [Store]. In addition, a value that cannot be
+// encoded fails with ErrInvalid, and one that cannot be decoded with a *DecodeError. It is safe for
+// concurrent use.
 type View[T any] struct {
 	store  *Store
 	prefix string
@@ -115,8 +116,9 @@ func (v *View[T]) Set(ctx context.Context, key string, value T, options ...SetOp
 // be decoded, Update returns that error and writes nothing. Callers take turns as in
 // [Store.Update].
 //
-// The options are those of Set: with [IfHeld] only the holder of a lock or shard can write, and
-// without a [Lifetime] the key becomes permanent. Update returns the written value and its revision.
+// Update takes the same options as Set: with [IfHeld] only the holder of a lock or shard can write,
+// and without a [Lifetime] the key becomes permanent. Update returns the written value and its
+// revision.
 func (v *View[T]) Update(ctx context.Context, key string, fn func(old T) (T, error), options ...SetOption) (T, Revision, error) {
 	var none, value T
 	compute := func(e Entry) (_ []byte, err error) {

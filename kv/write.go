@@ -37,7 +37,7 @@ func Ephemeral() Lifetime { return Lifetime{ephemeral: true} }
 // or the node ends. It does not retain value.
 //
 // If a condition does not hold, the error contains a *ConflictError or is ErrNotHeld. Other errors
-// are ErrInvalid, ErrTooLarge, ErrQuota and those of all calls to the cluster. A write whose
+// are ErrInvalid, ErrTooLarge, ErrQuota and the errors of all calls to the cluster. A write whose
 // outcome is unknown may still take effect later.
 func (s *Store) Set(ctx context.Context, key string, value []byte, options ...SetOption) (Revision, error) {
 	var conditions []Condition

@@ -13,7 +13,7 @@ type Held struct {
 	slot *queue.Slot
 }
 
-// Token returns the fencing token. It is higher than that of every earlier holder.
+// Token returns the fencing token. It is higher than the token of every earlier holder.
 func (h *Held) Token() uint64 { return h.slot.Token() }
 
 // Context ends when the lock can no longer be relied on, before another holder can have it. Do the

@@ -63,7 +63,7 @@ func (c *Client) Close() error {
 //
 // For services that this method does not know, pass the ProviderClient of any result to gophercloud's constructors.
 //
-// The endpoint is that of the service catalogue at the time of the call. Call Service each time rather than keep
+// The endpoint comes from the service catalogue at the time of the call. Call Service each time rather than keep
 // the result for days: it seldom needs the network.
 func (c *Client) Service(ctx context.Context, serviceType string) (*gophercloud.ServiceClient, error) {
 	client, err := c.service(ctx, serviceType)

@@ -20,7 +20,7 @@ const MaxNameLen = 128
 // port and a control port, and no two ports at one address are the same. No key occurs twice in an object, and none
 // is another one misspelled, such as "prot", or of the oldest files, such as "host".
 //
-// Lines are those of the file as it was loaded, without later edits.
+// Line numbers refer to the file as it was loaded, without later edits.
 func (p *Peers) Validate() error {
 	faults, _ := check(p)
 	if len(faults) == 0 {

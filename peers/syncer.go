@@ -92,7 +92,7 @@ type SyncState struct {
 	SaveError   string        `json:"save_error,omitempty"` // of the last write of the copy, empty if that was a success
 }
 
-// Syncer keeps a list of peers the same as that of a server. Its list is the last that the server gave and that was
+// Syncer keeps a list of peers the same as a server's list. Its list is the last that the server gave and that was
 // accepted, and until there is one the copy of it on disk. A list is accepted if it is valid (see [Peers.Validate]),
 // has at least half the peers of the one before, and overlaps with it (see [Peers.CheckOverlap]): anything else is
 // probably a mistake of the server. To accept it all the same, write it into the copy on disk, as kith peers sync --force does. Any other change of the copy is
@@ -253,8 +253,8 @@ func retryDelay(interval time.Duration, failures int, random float64) time.Durat
 }
 
 // Once fetches the list once, as [SyncContext] does. It returns nil if the server's list is the current one
-// afterwards. Otherwise the list stays, and the error is that of [SyncContext], an [*InvalidError], or one that matches
-// [ErrShrink] or [ErrForeign]. A copy that could not be written is not an error of Once; see [SyncState].
+// afterwards. Otherwise the list stays, and the result is the error of [SyncContext], an [*InvalidError], or one that
+// matches [ErrShrink] or [ErrForeign]. A copy that could not be written is not an error of Once; see [SyncState].
 //
 // Once blocks while another attempt is under way, and then gives the server 5 s. Name lookups can extend that to a
 // minute, so that a name server may be down. They do not extend the first attempt of a Syncer that has a copy to
@@ -314,9 +314,9 @@ func (s *Syncer) limit() limit {
 	return afterLookup(syncTimeout)
 }
 
-// SetMembers replaces the peers that a new list is compared with, by default those of the current
-// list, by those that really take part. members gets the current list, which may be nil and must not
-// be changed, and may return nil if any list will do. It is called by [Syncer.Once] and must not call
+// SetMembers makes the syncer compare a new list with the peers that really take part, instead of
+// the peers of the current list. members gets the current list, which may be nil and must not be
+// changed, and may return nil if any list will do. It is called by [Syncer.Once] and must not call
 // that. SetMembers blocks while an attempt is under way; nil restores the default.
 func (s *Syncer) SetMembers(members func(current *Peers) *Peers) {
 	<-s.turn

@@ -76,7 +76,7 @@ func newShard(parent context.Context, index int, lock string, slot *queue.Slot, 
 // Index returns the number of the shard, from 0 to count-1.
 func (s *Shard) Index() int { return s.index }
 
-// Token returns the fencing token. It is higher than that of every earlier owner of this shard.
+// Token returns the fencing token. It is higher than the token of every earlier owner of this shard.
 func (s *Shard) Token() uint64 { return s.slot.Token() }
 
 // Fence identifies the shard for kv.IfHeld.
@@ -103,8 +103,8 @@ func (s *Shard) Draining() <-chan struct{} {
 }
 
 // Handle sets the handler of [Set.Call] for the keys of this shard. Calls wait until there is one.
-// The subject of a request is its key. Calls run concurrently. Their contexts end as those of other
-// handlers do, and also when the shard is lost. A second Handle replaces the handler.
+// The subject of a request is its key. Calls run concurrently. Their contexts end as the contexts of
+// other handlers do, and also when the shard is lost. A second Handle replaces the handler.
 //
 // A handler that calls shards must pass its context on, so that they answer it while they drain.
 func (s *Shard) Handle(h transport.Handler) {

@@ -25,15 +25,15 @@ type Message struct {
 // Handler answers requests. Calls run concurrently, up to the limit given to Handle. The context ends when the caller no
 // longer waits (its deadline passed, it canceled, its connection broke), when this messenger closes, and when the handler
 // returns. Errors reach the caller as a *RemoteError; Coded gives them a code. If an error matches kith.ErrUnknown, as
-// those of calls to other peers can, the caller's does, too. A handler that has not run the request can return ErrNoHandler,
-// also wrapped with the reason: then Messenger.Call asks the next node. A panic is recovered, logged with its stack and
-// reported to the caller with the code "panic".
+// the error of a call to another peer can, the caller's error matches it, too. A handler that has not run the request
+// can return ErrNoHandler, also wrapped with the reason: then Messenger.Call asks the next node. A panic is recovered,
+// logged with its stack and reported to the caller with the code "panic".
 type Handler func(ctx context.Context, request Message) (reply Message, err error)
 
 // Middleware wraps a handler, to log, trace, measure or authorize.
 type Middleware func(next Handler) Handler
 
-// Caller sends a request to a peer. Its errors are those of Messenger.Request.
+// Caller sends a request to a peer. It fails as Messenger.Request does.
 type Caller func(ctx context.Context, peer string, request Message) (reply Message, err error)
 
 // CallerMiddleware wraps a Caller. It may call next once or never, and again after an error whose outcome is NotDone.

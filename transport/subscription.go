@@ -13,7 +13,7 @@ import (
 // shortly before it. The subscription continues.
 type LagError struct {
 	// Peer is the node whose publications are missing. It is empty if the subscription was not read
-	// fast enough. In a fleet it may be a hub, and then those of any node may be missing.
+	// fast enough. In a fleet it may be a hub, and then the publications of any node may be missing.
 	Peer string
 	// Lost is the number of missing publications; 0 means unknown, because the connection to the
 	// peer broke, there was none, or it was at Limits.Prefixes. If a peer was too slow to send, some
@@ -137,7 +137,7 @@ func (s *Subscription) Ready(ctx context.Context) error {
 
 // Next returns the next publication. It waits for one until ctx ends. A *LagError means
 // that publications are missing here; call Next again for those that follow. After Close,
-// and after that of the messenger, it returns what is left and then ErrClosed.
+// and after the messenger has closed, it returns what is left and then ErrClosed.
 func (s *Subscription) Next(ctx context.Context) (Message, error) {
 	for {
 		d, changed, err := s.pop()

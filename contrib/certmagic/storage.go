@@ -178,7 +178,7 @@ func (s *Storage) List(ctx context.Context, name string, recursive bool) ([]stri
 }
 
 // Stat describes a file or a directory, and fails as Load does. Modified is from the clock of the
-// replica that has written the file. For a directory it is that of the newest file below it.
+// replica that has written the file. For a directory it is the time of the newest file below it.
 func (s *Storage) Stat(ctx context.Context, name string) (certmagic.KeyInfo, error) {
 	snapshot, err := s.node.KV().Snapshot(ctx)
 	if err != nil {

@@ -51,7 +51,7 @@ type Options struct {
 	// Dir is the directory of the sockets. It is created if necessary. It must belong to root or to the user that runs
 	// this process.
 	Dir string
-	// Name is that of this gateway's sockets. The default is the node's name.
+	// Name is the name of this gateway's sockets. The default is the node's name.
 	Name string
 	// HTTP accepts requests over HTTP, and serves streams there. The default is nil: no HTTP. Serve closes it.
 	HTTP net.Listener
