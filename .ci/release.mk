@@ -189,7 +189,7 @@ test-kubernetes: helm hosts-tools ## test the chart on real kubelets
 	$(GO) test -v -count=1 -timeout 60m -run '^TestKubernetes$$' ./tests/kubernetes \
 		-image $(abspath $(or $(IMAGE),dist/kith_*_oci.tar)) $(ARGS)
 
-# The modules require the oldest sound versions of their dependencies; see docs/reference/imports.md. This runs
+# The modules require the oldest sound versions of their dependencies; see docs/install.md. This runs
 # the short tests, and all of the Redis gateway and of gossip, with the newest, in a copy of the source.
 .PHONY: test-newest
 test-newest: tools ## test with the newest dependencies
