@@ -3,6 +3,10 @@
 // If an HTTP/1 reply has no body, package http reuses its connection before it has returned the
 // reply. Until then two requests own the connection. If either is canceled, it closes the
 // connection, and the other one fails with the cause of a context that is not its own.
+//
+// Go's tracker has this kind of fault as golang/go#41600. To see whether this package is still needed,
+// make [Transport.RoundTrip] call the embedded transport directly. It can go once
+// TestCancellationSparesTheOtherRequest then passes with the oldest Go that go.mod allows.
 package httpreuse
 
 import (
