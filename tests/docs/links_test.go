@@ -83,3 +83,22 @@ func TestReleasedNamesStay(t *testing.T) {
 		}
 	}
 }
+
+func TestFoldersAreIndexed(t *testing.T) {
+	for _, dir := range []string{"tests", "examples"} {
+		index, err := os.ReadFile(filepath.Join(root, dir, "README.md"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		entries, err := os.ReadDir(filepath.Join(root, dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, e := range entries {
+			if e.IsDir() && !strings.Contains(string(index), "`"+e.Name()+"`") {
+				t.Errorf("%s/README.md lacks the folder %s", dir, e.Name())
+			}
+		}
+	}
+}
