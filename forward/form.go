@@ -56,7 +56,7 @@ type bodyContent int
 const (
 	parsable bodyContent = iota // all that the handler needs to parse the request by itself
 	spent                       // nothing
-	replaced                    // something else than the multipart form
+	replaced                    // something other than the multipart form
 )
 
 // contentOf looks at the body of r, which it may wrap.
@@ -72,13 +72,14 @@ func contentOf(r *http.Request) bodyContent {
 	return parsable
 }
 
+// contentAfterMultipart tells the client's exhausted body from one that middleware has restored or set.
 func contentAfterMultipart(r *http.Request) bodyContent {
 	if r.Body == nil || isServersOwn(r.Body) { // at most an epilogue is left
 		return spent
 	}
 
 	// An empty body may be a wrapper of the client's, unless the request shows that middleware has set it.
-	kind, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	boundary := parameters["boundary"]
 	_, isFile := r.Body.(multipart.File)
 	isSet := isFile || r.Body == http.NoBody || r.ContentLength == 0 || boundary == ""
@@ -86,9 +87,7 @@ func contentAfterMultipart(r *http.Request) bodyContent {
 	switch start, err := peek(r); {
 	case len(start) == 0 && !isSet && (err == io.EOF || errors.Is(err, http.ErrBodyReadAfterClose)):
 		return spent
-	case r.Form == nil,
-		len(start) > 0 && kind == "application/x-www-form-urlencoded",
-		boundary != "" && bytes.Contains(start, []byte("--"+boundary)):
+	case r.Form == nil, boundary != "" && bytes.Contains(start, []byte("--"+boundary)):
 		return parsable
 	}
 	return replaced

@@ -128,6 +128,7 @@ func TestBodySetOutside(t *testing.T) {
 			{set("application/json", "{}"), "/values", upload("ann", "text"), `"{}" <nil> name=ann q=1`},
 			{set("application/json", "{}"), "/", upload(strings.Repeat("a", 5<<20), "none"), `"{}" <nil>`},
 			{set("application/x-www-form-urlencoded", "name=ann"), "/", upload("ann", "text"), `"name=ann" <nil>`},
+			{set("application/x-www-form-urlencoded", "name=ann"), "/values", upload("ann", "none"), `"name=ann" <nil> name=ann q=1`},
 			{set("text/plain", "a -- b"), "/values", upload("ann", "text"), `"a -- b" <nil> name=ann q=1`},
 			{set("text/plain", ""), "/values", upload("ann", "text"), `"" <nil> name=ann q=1`},
 			{set("", "same type"), "/values", upload("ann", "text"), `"same type" <nil> name=ann q=1`},
