@@ -111,7 +111,8 @@ func TestSiteInDeploy(t *testing.T) {
 	})
 }
 
-// The poll says "no news" with an empty 200, also when a deploy ends it.
+// The poll says "no news" with an empty 200. Since 0.11.0, that becomes 504 when a deploy ends the
+// poll, and its client asks again.
 func TestSiteWithEmptyPollInDeploy(t *testing.T) {
 	poll := func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -121,7 +122,13 @@ func TestSiteWithEmptyPollInDeploy(t *testing.T) {
 		w.WriteHeader(http.StatusOK)
 	}
 	runSite(t, passOn, poll, func(s *site) {
-		defer s.pool(1, time.Minute, s.get("charlie", "/", ""))()
+		ask := s.get("charlie", "/", "")
+		defer s.pool(1, time.Minute, func(ctx context.Context, caller int) error {
+			if err := ask(ctx, caller); err != nil && !strings.Contains(err.Error(), "is changing (outcome unknown)") {
+				return err
+			}
+			return nil
+		})()
 		time.Sleep(time.Second)
 		s.leave("alpha")
 	})
