@@ -45,6 +45,31 @@
 // multipart form, or one with more than 4 MiB of values: then a read of the body fails, and says why.
 // If that middleware sets another body, the handler gets it.
 //
+// # Differences from a plain server
+//
+// Middleware is inside if you pass it to [Handler.Serve], and outside if it wraps the [Handler].
+//
+//   - To pass a result from outside to the handler, use a header that you always overwrite. Changes
+//     of r.Form may be lost, so call ParseForm or FormValue in the handler, too.
+//   - After a move or a loss has ended its context, a handler that returns without a reply, or with
+//     an empty or compressed 200, gives status 504. Flush does not begin the reply then.
+//   - A handler's panic does not reach recovery outside.
+//   - A cut reply panics through outer middleware with http.ErrAbortHandler. If a wrapper of the
+//     ResponseWriter lacks Unwrap, kith logs a warning, and a download whose client leaves can panic too.
+//   - http.Server.Shutdown waits for [Endless] requests other than WebSockets, so give it a time-out.
+//   - The server's time-outs also run while a request waits for the next leader or owner.
+//
+// A request that takes a hop has three more:
+//
+//   - If its context ends before the reply begins, outer middleware sees status 499 or 504 instead of
+//     the handler's reply. A cache must not store it. If the client leaves later, the reply is cut
+//     unless the handler returns within 30 s.
+//   - The error of a failed read of the body keeps its text, and matches the usual errors of the
+//     standard library, but not your own error types. With HTTP/1, the handler then has 30 s to
+//     answer a time-out, and 1 s for a broken connection.
+//   - A body that is wrapped outside, as by http.MaxBytesHandler or otelhttp, costs a round trip for
+//     each read of up to 32 KiB.
+//
 // # Design
 //
 // Each forwarded request has a stream of its own. The receiver admits it before any of it is read or
