@@ -23,12 +23,19 @@ var (
 	errLeaving   = errors.New("the node is leaving")
 )
 
+// The arguments that a Handler can lack.
+var (
+	errNoGroup = errors.New("the group is nil; pass the result of Node.Group to forward.Leader")
+	errNoSet   = errors.New("the set is nil or has no name; pass the result of Node.Shards to forward.Owner")
+	errNoKeyOf = errors.New("keyOf is nil; pass a function to forward.Owner that returns the key of a request")
+)
+
 const (
 	outcomeHeader = "Kith-Outcome"
 	// statusHungUp is what the access log and the metrics of outer middleware see if the client has left.
 	// nginx uses the same number.
 	statusHungUp = 499
-	// warningPause is the least time between two warnings about middleware.
+	// warningPause is the least time between two warnings about middleware or arguments.
 	warningPause = time.Minute
 )
 

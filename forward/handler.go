@@ -31,6 +31,8 @@ type Handler struct {
 	set   *shard.Set // nil for a group, as is keyOf
 	keyOf func(*http.Request) string
 
+	missing error // an argument of Leader or Owner, without which no request can be routed
+
 	maxWait      time.Duration
 	fixedWait    bool // maxWait is not the default
 	maxForwarded int
@@ -40,19 +42,33 @@ type Handler struct {
 	counts      *duty.Counts
 }
 
-// Leader returns a Handler for the first member of a group of the node.
+// Leader returns a Handler for the first member of a group of the node. If g is nil, the node logs a
+// warning, each request gets status 503, and Serve fails with [ErrInvalid].
 func Leader(node *kith.Node, g *group.Group, options ...Option) *Handler {
+	if g == nil {
+		return newUnusableHandler(node, duty.ID{}, errNoGroup)
+	}
 	return newHandler(node, duty.ID{Name: g.Name()}, options)
 }
 
 // Owner returns a Handler for the owners of a set of the node. keyOf returns the key that selects the
 // shard. It runs once, on the node that takes the request, and must not read the body.
+//
+// A nil set fails as a nil group does in [Leader]. With a nil keyOf, the Handler can only serve: each
+// request that it takes gets status 503, and the node logs a warning.
 func Owner(node *kith.Node, set *shard.Set, keyOf func(*http.Request) string, options ...Option) *Handler {
+	if set == nil || set.Name() == "" {
+		return newUnusableHandler(node, duty.ID{Count: -1}, errNoSet)
+	}
+
 	h := newHandler(node, duty.ID{Name: set.Name(), Count: set.Count()}, options)
 	if h.id.Count < 1 {
 		h.id.Count = -1 // not a group; the set reports the mistake
 	}
 	h.set, h.keyOf = set, keyOf
+	if keyOf == nil {
+		h.missing = errNoKeyOf
+	}
 	return h
 }
 
@@ -60,9 +76,25 @@ func newHandler(node *kith.Node, id duty.ID, options []Option) *Handler {
 	h := &Handler{node: localNodeOf(node), id: id, maxWait: 2 * kith.DefaultSessionTTL, maxForwarded: 1 << 15}
 	h.counts = h.node.host.Requests.Of(id.Name)
 	for _, option := range options {
-		option(h)
+		if option != nil {
+			option(h)
+		}
 	}
 	return h
+}
+
+// newUnusableHandler returns a Handler that can neither take requests nor serve them.
+func newUnusableHandler(node *kith.Node, id duty.ID, missing error) *Handler {
+	h := newHandler(node, id, nil)
+	h.missing = missing
+	h.warnOfMissing()
+	return h
+}
+
+func (h *Handler) warnOfMissing() {
+	if h.node.mayWarn() {
+		h.node.host.Log.Warn("a forward.Handler cannot take requests", "name", h.id.Name, "error", h.missing)
+	}
 }
 
 // ServeHTTP implements http.Handler. It blocks until the request has ended. If the reply is cut while
@@ -71,6 +103,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	id := h.id
 	if r.Context().Value(servedKey{}) != nil {
 		fail(w, http.StatusLoopDetected, duty.NotDone, id, errors.New("the request has been forwarded already; pass the inner router to Serve"))
+		return
+	}
+	if h.missing != nil {
+		h.warnOfMissing()
+		h.counts[fail(w, http.StatusServiceUnavailable, duty.NotDone, id, h.missing)].Add(1)
 		return
 	}
 	if h.set != nil {
@@ -106,6 +143,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) Serve(ctx context.Context, handler http.Handler) error {
 	if handler == nil {
 		return h.invalid("the handler is nil")
+	}
+	if h.missing != nil && h.missing != errNoKeyOf {
+		return h.invalid(h.missing.Error())
 	}
 	hold, ok := h.node.host.Hold(ctx, h.id)
 	if !ok {

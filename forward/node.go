@@ -22,7 +22,7 @@ type localNode struct {
 	host    *duty.Host
 	buffers bufferPool
 	drains  drains
-	warned  atomic.Pointer[time.Time] // about middleware
+	warned  atomic.Pointer[time.Time] // about middleware or arguments
 	// httpServer is in the contexts of requests. It shows handlers that their panics are recovered.
 	httpServer http.Server
 
