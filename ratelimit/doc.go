@@ -23,7 +23,7 @@
 // window, and another one right after it. A window is the TTL of a key, so an outage can lengthen it.
 //
 // An allowed call is a write. Once a node's own copy of the keys shows that the limit is used up,
-// that node refuses without asking the cluster.
+// that node refuses without asking the cluster. A new Limiter asks once before it trusts the copy.
 //
 // # Calls that cannot be counted
 //

@@ -112,7 +112,7 @@ func New(node *kith.Node, name string, limit Limit) (*Limiter, error) {
 		node:   node,
 		name:   name,
 		limit:  limit,
-		shared: newSharedCounts(node, name, limit),
+		shared: newSharedCounts(node.KV(), name, limit),
 		local:  localCounts{limit: limit},
 	}, nil
 }

@@ -92,7 +92,7 @@ func TestCutOffNodeRefusesUntilWindowEnds(t *testing.T) {
 		limit := ratelimit.Limit{Calls: 1, Per: time.Minute, Clients: 1}
 		l := s.limiter("alpha", limit)
 		s.allows(s.limiter("bravo", limit), "ann", 0)
-		time.Sleep(settling)
+		s.refuses(l, "ann", time.Minute)
 
 		s.Partition([]string{"alpha"})
 		time.Sleep(30 * time.Second)
@@ -124,6 +124,24 @@ func TestRestartedNodeDistrustsItsCopy(t *testing.T) {
 		s.check(err)
 		s.Partition([]string{"alpha"})
 		s.refuses(l, "ann", r.RetryAfter)
+	})
+}
+
+// A node learns the leader's name before it gets the changes that it has missed.
+func TestRestartedNodeThatKnowsLeaderDistrustsItsCopy(t *testing.T) {
+	inVirtualTime(t, func(s *site) {
+		limit := ratelimit.Limit{Calls: 1, Per: time.Minute}
+		s.allows(s.limiter("alpha", limit), "ann", 0)
+		time.Sleep(2 * time.Second)
+
+		s.Kill("alpha")
+		time.Sleep(limit.Per)
+		s.Restart("alpha")
+		for s.Node("alpha").Status().Consensus.Leader == "" {
+			time.Sleep(100 * time.Microsecond)
+		}
+		s.Partition([]string{"alpha"})
+		s.fails(s.limiter("alpha", limit), "ann", kith.ErrNoQuorum)
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
@@ -33,15 +32,15 @@ type sharedCounts struct {
 	clientsKey string
 	errFlood   error
 
-	// inContact is set once the node has heard from the cluster. Until then, the TTLs in its copy
-	// do not include the time for which it was down.
+	// inContact is set once a read has brought the node's copy up to date. Until then, the TTLs in
+	// it may lack the time for which the node was down, even if the node knows the leader.
 	inContact atomic.Bool
 }
 
-func newSharedCounts(node *kith.Node, name string, limit Limit) *sharedCounts {
-	s := &sharedCounts{
-		store:  node.KV(),
-		stale:  node.KV().Stale(),
+func newSharedCounts(store *kv.Store, name string, limit Limit) *sharedCounts {
+	return &sharedCounts{
+		store:  store,
+		stale:  store.Stale(),
 		limit:  limit,
 		prefix: "ratelimit/hits/" + name + "/",
 
@@ -54,8 +53,6 @@ func newSharedCounts(node *kith.Node, name string, limit Limit) *sharedCounts {
 			Hint:    "unless this is a flood, raise Limit.Clients",
 		},
 	}
-	s.inContact.Store(node.Status().Consensus.Leader != "")
-	return s
 }
 
 // keyOf returns the key of a client's count. The hash includes the limiter's name, so the keys of
