@@ -9,7 +9,8 @@ import (
 
 // Middleware returns middleware that counts each request as one call. client says who has sent the
 // request: use [ByAddress], or return the user that you have authenticated. Never return a header
-// that senders can choose freely. Middleware panics if client is nil.
+// that senders can choose freely. All requests for which client returns "" share one limit, so keep
+// the sign-in outside a limit for each user. Middleware panics if client is nil.
 //
 // It answers 429 if the limit is used up, and 503 if the request cannot be counted, both with
 // Retry-After in seconds. A request is counted even if its sender hangs up. Replies get the headers
@@ -32,6 +33,9 @@ func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handle
 			header := w.Header()
 			header.Set("X-Ratelimit-Limit", calls)
 			if err != nil { // Allow has logged it
+				// An outer limiter may have set these.
+				header.Del("X-Ratelimit-Remaining")
+				header.Del("X-Ratelimit-Reset")
 				refuse(w, http.StatusServiceUnavailable, timeout)
 				return
 			}

@@ -57,6 +57,24 @@ func TestMiddleware(t *testing.T) {
 	})
 }
 
+// The headers of a reply describe one limiter, the last one that the request has reached.
+func TestNestedMiddleware(t *testing.T) {
+	inVirtualTime(t, func(s *site) {
+		outer, err := ratelimit.New(s.Node("alpha"), "outer", ratelimit.Limit{Calls: 100, Per: time.Hour})
+		s.check(err)
+		inner := s.limiter("alpha", ratelimit.Limit{Calls: 2, Per: time.Minute, Clients: 1})
+		s.allows(inner, "ann", 1)
+
+		byAddress := ratelimit.ByAddress()
+		w := serve(s.t.Context(), outer.Middleware(byAddress)(inner.Middleware(byAddress)(http.NotFoundHandler())), "192.0.2.1")
+		get := w.Header().Get
+		if w.Code != http.StatusServiceUnavailable || get("X-RateLimit-Limit") != "2" ||
+			get("X-RateLimit-Remaining") != "" || get("X-RateLimit-Reset") != "" {
+			s.t.Errorf("got %d with %v", w.Code, w.Header())
+		}
+	})
+}
+
 // Each flood sends 1,000 requests a second, to all nodes in turn.
 func TestFloodsAreNoWrites(t *testing.T) {
 	const requests = 2500
