@@ -18,10 +18,12 @@
 //
 // # Counters
 //
-// [Store.Add] changes a number in one step, however many callers share the key. With a [TTL] and a
-// [Bound] it is a rate limit:
+// [Store.Add] changes a number in one step, however many callers share the key. A [Bound] keeps the
+// number within a limit:
 //
-//	count, err := store.Add(ctx, "hits/"+user, 1, kv.TTL(time.Minute), kv.AtMost(100))
+//	count, err := store.Add(ctx, "stock/"+item, -1, kv.AtLeast(0))
+//
+// To limit a rate, use package [github.com/kith-go/kith/ratelimit].
 //
 // # Reads
 //

@@ -32,8 +32,9 @@
 // node's logger gets a warning with the cause, at most once in 10 s for each of these two kinds.
 //
 // A call waits at most 5 s for the cluster. After such a time-out, one call at a time tries, and the
-// others fail or fall back without waiting. Only after a pause in the calls do they wait for the
-// first new try, for up to 250 ms, because the outage may have ended meanwhile.
+// others fail or fall back without waiting. Each try can take 5 s again, so calls that arrive one
+// after another all wait. After a pause in the calls, the others wait up to 250 ms for the first new
+// try, because the outage may have ended meanwhile.
 //
 // # Keys
 //

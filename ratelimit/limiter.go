@@ -62,7 +62,8 @@ type Result struct {
 	Allowed bool
 	// Remaining is how much of the limit is left in the window.
 	Remaining int
-	// RetryAfter is how long a refused client must wait; 0 if the call is allowed.
+	// RetryAfter is how long a refused client must wait; 0 if the call is allowed. For the header
+	// Retry-After, round it up: fmt.Sprint(math.Ceil(result.RetryAfter.Seconds())).
 	RetryAfter time.Duration
 	// ResetAfter is the time until the window ends.
 	ResetAfter time.Duration

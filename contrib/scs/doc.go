@@ -14,6 +14,9 @@
 // Leave HashTokenInStore off. The store hashes tokens itself. With that setting, scs hashes them
 // twice during Iterate, and Destroy deletes nothing there.
 //
+// Without a majority, a request with a session cookie fails after the [Timeout]. scs then answers
+// 500; set its ErrorFunc to answer 503. Keep pages that need no session outside LoadAndSave.
+//
 // In tests, call scs.New outside kithtest.Virtual: it starts a goroutine that never ends.
 //
 // # Secrets
@@ -33,6 +36,11 @@
 // with node.KV().DeletePrefix(ctx, kithscs.DefaultPrefix).
 //
 // # Sign-out
+//
+// A request loads its session only once, and the SessionManager's Load returns that copy. So a long
+// request, such as an event stream, must ask the store to learn of a sign-out:
+//
+//	_, signedIn, err := sessions.Store.Find(sessions.Token(ctx))
 //
 // A deleted token stays dead for an hour, so a slower request cannot save the session again. A
 // session can still return:

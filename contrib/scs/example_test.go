@@ -31,6 +31,10 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	sessions.ErrorFunc = func(w http.ResponseWriter, _ *http.Request, err error) {
+		log.Print(err)
+		http.Error(w, "try again", http.StatusServiceUnavailable)
+	}
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /login", func(w http.ResponseWriter, r *http.Request) {
