@@ -11,10 +11,10 @@ import (
 )
 
 // Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
-// caller owns the slice. It includes nodes that have failed or left, so check their Status.
-// Observers are included only while they run. A new one appears within seconds, also if hundreds
-// start at once. Members omits a peer that this node has not heard of since its start; [Node.Peers]
-// has the nodes that should exist.
+// caller owns the slice. Nodes that have failed or left stay for up to six hours, so check their
+// Status. Observers are included only while they run. A new one appears within seconds, also if
+// hundreds start at once. Members omits a peer that this node has not heard of since its start;
+// [Node.Peers] has the nodes that should exist.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows: first the current members, without changes, then a view

@@ -244,7 +244,8 @@
 // above 4 KiB and listings above 8 KiB take turns. A request that has had no turn after half of its
 // timeout or eight seconds goes ahead without one. It gets the status 429 with Retry-After instead if
 // more than 64 MiB of bodies or 64 listings wait or are in progress. So does a request whose client
-// has as many in progress as connections are left.
+// has as many in progress as connections are left. While the cluster writes, long listings get about an
+// eighth of the processors.
 //
 // The bodies of all requests in progress may have 64 MiB. Beyond that, the oldest unfinished upload of
 // the address that uses most gets the status 429, so slow uploads do not keep other clients from writing.

@@ -36,9 +36,11 @@ type Config struct {
 	// Health is called in a goroutine of its own, and never twice at the same time. Its context ends
 	// after Timeout, and with Close, which does not wait for it.
 	Health func(context.Context) error
-	// Interval is the pause between calls of Health, and Timeout the limit of one call.
+	// Interval is the pause between calls of Health, and Timeout the limit of one call. 0 means one
+	// second and three seconds.
 	Interval, Timeout time.Duration
-	// Failures is how many calls of Health must fail in a row before the instance withdraws.
+	// Failures is how many calls of Health must fail in a row before the instance withdraws; 0
+	// means three.
 	Failures int
 
 	// TTL is how long an instance of a client stays listed after its program has died or was cut
