@@ -22,8 +22,8 @@ const (
 	minDistance         = 500 * time.Microsecond
 	entriesPerRoundTrip = 16
 	// sweepPause is how long the leader must have been idle before it proposes an entry only to
-	// delete more expired keys. Writes that follow each other delete them with their own entries, and
-	// wait for no others.
+	// delete more expired keys. Fast writes that follow each other delete them with their own entries,
+	// and wait for no others. On a slower disk, a write waits for one more sync at most.
 	sweepPause = 3 * time.Millisecond
 )
 
