@@ -290,6 +290,7 @@ func (l *leader) readForObserver(a *attachment, d *feed.Conn, request readReques
 
 func (s *servedObservers) encodeView() []byte {
 	v := view{Term: s.term, Leader: s.lead, Configuration: s.machine.Cluster().GetConfiguration().GetIndex()}
+	v.Time = s.agreedTime.now(s.clock())
 	ids := slices.Concat(s.conf.GetVoters(), s.conf.GetVotersOutgoing())
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {

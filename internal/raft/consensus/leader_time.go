@@ -59,6 +59,14 @@ func (m *member) takeLeaderTime(msg *pb.Message) {
 	}
 }
 
+// takeLeaderTime follows the time in a leader's own view. An observer that has counted an outage would
+// otherwise add it to the ages of all later locks and shards.
+func (o *observer) takeLeaderTime(from uint64, v view) {
+	if v.Time != 0 && v.Leader == from && v.Term >= o.agreedTime.term {
+		o.agreedTime.adopt(v.Time, v.Term, o.clock())
+	}
+}
+
 // adopt takes the time of a leader whose entries this node applies. The first time of a term counts
 // even if it is a step back. After that the highest counts, because it was on its way the shortest.
 func (c *agreedClock) adopt(agreed, term uint64, clock time.Duration) {

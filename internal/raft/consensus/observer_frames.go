@@ -7,6 +7,8 @@ type view struct {
 	// Configuration is the index of the entry that has led to these voters.
 	Configuration uint64      `json:"configuration"`
 	Voters        []viewVoter `json:"voters"`
+	// Time is the sender's estimate of the agreed time. Releases before 0.11.0 state none.
+	Time uint64 `json:"time,omitempty"`
 }
 
 type viewVoter struct {

@@ -257,6 +257,7 @@ func (o *observer) attachTo(ctx context.Context, v *voterLink, conn net.Conn, ot
 		o.inbox.do(func() {
 			v.conn, v.other, v.view = d, other, received
 			v.target.Store(&viewVoter{ID: other.RaftID, Name: other.Name, Addr: conn.RemoteAddr().String()})
+			o.takeLeaderTime(other.RaftID, received)
 			o.followVoters(received)
 			o.chooseLeader()
 		})
