@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -49,11 +50,11 @@ func routes(node *kith.Node, secret []byte, balancers ...netip.Prefix) (http.Han
 
 	api := http.NewServeMux()
 	api.HandleFunc("POST /api/login", s.login)
-	api.HandleFunc("POST /api/logout", s.logout)
 	api.HandleFunc("GET /api/events", s.events)
 
 	mux := http.NewServeMux() // add pages without a login here
 	mux.Handle("/api/", limit(s.sessions.LoadAndSave(api)))
+	mux.Handle("POST /api/logout", s.sessions.LoadAndSave(http.HandlerFunc(s.logout))) // never limited
 	return http.NewCrossOriginProtection().Handler(mux), nil
 }
 
@@ -65,6 +66,7 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		http.Error(w, "try again", http.StatusServiceUnavailable)
 	} else if !attempt.Allowed {
+		w.Header().Set("Retry-After", fmt.Sprint(math.Ceil(attempt.RetryAfter.Seconds())))
 		http.Error(w, "too many attempts", http.StatusTooManyRequests)
 	} else if id, ok := authenticate(name, r.PostFormValue("password")); !ok {
 		http.Error(w, "wrong name or password", http.StatusUnauthorized)

@@ -52,8 +52,8 @@ func TestGuideService(t *testing.T) {
 		laptop.post(401, bravo+"/api/login", "name", "ann", "password", "wrong")
 	}
 	reply := laptop.post(429, alpha+"/api/login", "name", "ann", "password", password)
-	if left := reply.Header.Get("X-RateLimit-Remaining"); left != "84" {
-		t.Errorf("%s of 100 calls are left after 16", left)
+	if left := reply.Header.Get("X-RateLimit-Remaining"); left != "86" {
+		t.Errorf("%s of 100 calls are left after 14; sign-outs do not count", left)
 	}
 
 	bob.header.Set("Sec-Fetch-Site", "cross-site")
