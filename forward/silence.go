@@ -21,6 +21,12 @@ func (w *writer) mayHaveGivenUp() bool {
 	return !c.begun.Load() && !c.cut.Load() && (c.interrupted.Load() != nil || c.server.calls.Err() != nil)
 }
 
+// opensEventStream reports whether a flush would begin the events of an endless request. Such a reply
+// may be empty: a browser then connects again, which it does not after a 504.
+func (w *writer) opensEventStream() bool {
+	return w.call.endless.Load() && len(w.withheld) == 0 && namesEventStream(w.Header()["Content-Type"])
+}
+
 // isCompressed reports whether the handler or inner middleware has chosen an encoding for the body.
 func (w *writer) isCompressed() bool {
 	encoding := w.Header()["Content-Encoding"]

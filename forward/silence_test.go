@@ -47,6 +47,11 @@ var lateReplies = map[string]struct {
 		}
 	}},
 
+	"event-stream": {want: "504 unknown", wantEndless: "200", write: func(w http.ResponseWriter) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		w.WriteHeader(http.StatusOK)
+		w.(http.Flusher).Flush()
+	}},
 	"gzip-body": {want: "504 unknown", wantEndless: "200 []", write: func(w http.ResponseWriter) {
 		z := gzipped(w)
 		if _, err := io.WriteString(z, "[]"); err != nil {

@@ -84,7 +84,7 @@ func (w *writer) ReadFrom(r io.Reader) (int64, error) {
 func (w *writer) Flush() { _ = w.FlushError() }
 
 func (w *writer) FlushError() error {
-	if w.mayHaveGivenUp() {
+	if w.mayHaveGivenUp() && !w.opensEventStream() {
 		return nil
 	}
 	if err := w.begin(); err != nil {
