@@ -22,8 +22,8 @@ The address contains the agent's token, which gives all rights. Do not share it,
 it into the browser: other users of this machine can see the arguments of commands. With
 the token of --http-read-token-file as --token-file, the page only reads.
 
-To see the page of another machine, forward its port, and run "kith ui" there:
-ssh -L 2033:127.0.0.1:2033 HOST`,
+To see the page of another machine, run "kith ui" there, and forward the port that it prints:
+ssh -L PORT:127.0.0.1:PORT HOST`,
 		Example: `  kith ui`,
 		Args:    cobra.NoArgs,
 	}
