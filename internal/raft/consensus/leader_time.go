@@ -47,7 +47,7 @@ func leaderTime(msg *pb.Message) (uint64, bool) {
 // takeLeaderTime follows the time in a message, unless a former leader has sent it.
 func (m *member) takeLeaderTime(msg *pb.Message) {
 	agreed, ok := leaderTime(msg)
-	if !ok || msg.GetTerm() < m.term || mutation.Bug(mutation.KeepOwnTime) {
+	if !ok || msg.GetTerm() < m.node.BasicStatus().GetTerm() || mutation.Bug(mutation.KeepOwnTime) {
 		return
 	}
 

@@ -66,5 +66,17 @@ func TestMemberFollowsLeaderTime(t *testing.T) {
 				}
 			})
 		}
+
+		// The member learns of a new term only at the end of a pass.
+		current, former := heartbeat(2, 7), heartbeat(3, 6)
+		setLeaderTime(current, 10*s)
+		setLeaderTime(former, 1*s)
+		inLoop(t, m, func() {
+			m.step(current)
+			m.step(former)
+			if got := m.agreedTime.now(m.clock()); got != 4*s {
+				t.Errorf("a former leader in the same pass: the estimate is %d ms, want 4 s", got)
+			}
+		})
 	})
 }
