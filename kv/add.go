@@ -10,11 +10,7 @@ import (
 
 // AddOption is an option of Add: a [Bound], a [Lifetime] or a [Condition], or a pointer to one. Nil
 // and a nil pointer mean no option.
-type AddOption interface{ addOption() }
-
-func (Bound) addOption()     {}
-func (Lifetime) addOption()  {}
-func (Condition) addOption() {}
+type AddOption interface{ addOption() AddOption }
 
 // Bound limits the sum of one call of Add: see [AtMost] and [AtLeast]. It is not stored with the
 // key. All bounds of a call apply. The zero Bound is invalid.
@@ -79,16 +75,13 @@ func OpAdd(key string, delta int64, options ...AddOption) Op {
 func newAdd(key string, delta int64, options []AddOption) (op Op, conditions []Condition) {
 	op.encoded = &statepb.Op{Kind: statepb.Op_ADD, Key: key, Delta: delta}
 	for _, option := range options {
-		switch o := resolveOption(option).(type) {
+		switch o := resolveOption(option, AddOption.addOption).(type) {
 		case Bound:
 			op.setBound(o)
 		case Lifetime:
 			op.setLifetime(o)
 		case Condition:
 			conditions = append(conditions, o)
-		case nil:
-		default:
-			op.err = unknownOption(option)
 		}
 	}
 	return op, conditions

@@ -12,8 +12,6 @@ import (
 // Delete take conditions on their own key; Of names another key. The zero Condition is invalid.
 type Condition struct{ encoded *statepb.Condition }
 
-func (Condition) setOption() {}
-
 // IfRevision holds if the key is at revision r, with 0 if it does not exist. For [Event.Fire] it
 // is the revision at which the event was last fired.
 func IfRevision(r Revision) Condition {

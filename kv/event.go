@@ -23,7 +23,8 @@ func (s *Store) Event(name string) *Event { return &Event{s, name} }
 func (e *Event) Name() string { return e.name }
 
 // Fire fires the event and returns its new revision, which is higher than any before. The only condition that it
-// takes is IfRevision, with the revision at which the event was last fired. It blocks and fails as [Store.Set] does.
+// takes is IfRevision, with the revision at which the event was last fired; [Condition.Of] may name only the
+// event. All conditions must hold. It blocks and fails as [Store.Set] does.
 func (e *Event) Fire(ctx context.Context, conditions ...Condition) (Revision, error) {
 	const op = "fire"
 	fire := &statepb.Fire{Name: e.name}
@@ -31,8 +32,18 @@ func (e *Event) Fire(ctx context.Context, conditions ...Condition) (Revision, er
 		if c.encoded == nil || c.encoded.Test != statepb.Condition_KEY_AT || c.encoded.Revision == 0 {
 			return 0, notDone(op, e.name, fmt.Errorf("%w: events take only IfRevision, with a revision above 0", ErrInvalid))
 		}
+		if name := c.encoded.Name; name != "" && name != e.name {
+			return 0, notDone(op, e.name, fmt.Errorf("%w: events take no condition on a key, such as %s", ErrInvalid, c))
+		}
 		fire.IfRevision = c.encoded.Revision
 	}
+
+	for _, c := range conditions {
+		if c.encoded.Revision != fire.IfRevision {
+			return 0, e.contradiction(ctx, Revision(c.encoded.Revision), Revision(fire.IfRevision))
+		}
+	}
+
 	r, err := e.store.replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_Fire{Fire: fire}})
 	if err != nil {
 		return 0, outcome.With(op, e.name, err, outcome.Unknown)
@@ -41,10 +52,28 @@ func (e *Event) Fire(ctx context.Context, conditions ...Condition) (Revision, er
 	case statepb.Result_OK:
 		return Revision(r.Revision), nil
 	case statepb.Result_CONDITION_FAILED:
-		wanted := IfRevision(Revision(fire.IfRevision)).Of(e.name)
-		return 0, notDone(op, e.name, &ConflictError{Key: e.name, Wanted: wanted, Actual: Revision(r.Actual)})
+		return 0, e.conflict(Revision(fire.IfRevision), Revision(r.Actual))
 	}
 	return 0, replica.Refused(op, e.name, r)
+}
+
+// contradiction returns the error of a Fire that wants two revisions. It reads the event, to name
+// one that does not hold.
+func (e *Event) contradiction(ctx context.Context, wanted, other Revision) error {
+	actual, err := e.Revision(ctx)
+	if err != nil {
+		return err
+	}
+
+	if wanted == actual {
+		wanted = other
+	}
+	return e.conflict(wanted, actual)
+}
+
+// conflict returns the error of a Fire whose condition does not hold.
+func (e *Event) conflict(wanted, actual Revision) error {
+	return notDone("fire", e.name, &ConflictError{Key: e.name, Wanted: IfRevision(wanted).Of(e.name), Actual: actual})
 }
 
 // Revision returns the revision at which the event was last fired, 0 if it never was or if the cluster

@@ -1,29 +1,21 @@
 package kv
 
-import "fmt"
+// The method of an option returns the option itself. So a pointer to an option, and a struct that
+// embeds one or its interface, return the Condition, Lifetime or Bound.
 
-// optionValue is the method of a Condition, a Lifetime and a Bound that returns the value. Pointers
-// to these types have it too, and so have the structs that embed them.
-type optionValue interface{ value() AddOption }
+func (c Condition) setOption() SetOption { return c }
+func (l Lifetime) setOption() SetOption  { return l }
 
-func (c Condition) value() AddOption { return c }
-func (l Lifetime) value() AddOption  { return l }
-func (b Bound) value() AddOption     { return b }
+func (c Condition) addOption() AddOption { return c }
+func (l Lifetime) addOption() AddOption  { return l }
+func (b Bound) addOption() AddOption     { return b }
 
-// resolveOption returns the Condition, Lifetime or Bound that a SetOption or an AddOption points to
-// or embeds, and nil if a pointer on the way is nil. It returns any other option as it is.
-func resolveOption(option any) (resolved any) {
-	switch o := option.(type) {
-	case Condition, Lifetime, Bound:
-	case optionValue:
-		defer func() { _ = recover() }() // only a nil pointer makes value panic
-		return o.value()
+// resolveOption calls the method of an option. It returns nil if the option, or a pointer or an
+// interface on the way to its value, is nil.
+func resolveOption[O any](option O, method func(O) O) (resolved O) {
+	if any(option) == nil {
+		return option
 	}
-	return option
-}
-
-// unknownOption returns the error for an option that resolveOption cannot resolve, such as a struct
-// that embeds the interface.
-func unknownOption(option any) error {
-	return fmt.Errorf("%w: an option of type %T; pass the option that it contains", ErrInvalid, option)
+	defer func() { _ = recover() }() // only nil on the way makes the method panic
+	return method(option)
 }

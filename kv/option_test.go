@@ -44,7 +44,10 @@ func TestFormsOfOptions(t *testing.T) {
 		"embedded lifetime":       {ownLifetime{&minute}, nil, true},
 		"zero condition":          {new(kv.Condition), kv.ErrInvalid, false},
 		"zero lifetime":           {new(kv.Lifetime), kv.ErrInvalid, false},
-		"embedded interface":      {ownOption{minute}, kv.ErrInvalid, false},
+		"embedded interface":      {ownOption{minute}, nil, true},
+		"embedded nil interface":  {ownOption{}, nil, false},
+		"nil pointer in it":       {ownOption{(*kv.Lifetime)(nil)}, nil, false},
+		"nested interfaces":       {&ownOption{ownOption{new(kv.IfExists())}}, errConflict, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, _ := newCounterStore(t)
@@ -66,6 +69,20 @@ func TestFormsOfOptions(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Set uses the field that makes the struct a SetOption.
+func TestStructWithTwoOptions(t *testing.T) {
+	s, _ := newCounterStore(t)
+	both := struct {
+		kv.Lifetime
+		kv.Bound
+	}{kv.TTL(time.Minute), kv.AtMost(1)}
+
+	must(s.Set(t.Context(), "k", nil, both))
+	if entry := must(s.Get(t.Context(), "k")); entry.TTL == 0 {
+		t.Error("the key does not expire")
 	}
 }
 

@@ -190,6 +190,26 @@ func TestWaitsEndWithTheNode(t *testing.T) {
 	})
 }
 
+func TestFireChecksAllConditions(t *testing.T) {
+	s, _ := newStore(t)
+	ctx, e := t.Context(), s.Event("reload")
+	stale, current := must(e.Fire(ctx)), must(e.Fire(ctx))
+
+	for _, revisions := range [][2]kv.Revision{{stale, current}, {current, stale}, {stale, current + 1}} {
+		_, err := e.Fire(ctx, kv.IfRevision(revisions[0]), kv.IfRevision(revisions[1]))
+		conflict, ok := errors.AsType[*kv.ConflictError](err)
+		if !ok || conflict.Actual != current || outcome.Of(err) != outcome.NotDone ||
+			conflict.Wanted.String() != kv.IfRevision(stale).Of("reload").String() {
+			t.Fatalf("%v: got %v", revisions, err)
+		}
+	}
+
+	_, err := e.Fire(ctx, kv.IfRevision(current).Of("a key"))
+	wantError(t, err, kv.ErrInvalid, outcome.NotDone, "fire")
+
+	must(e.Fire(ctx, kv.IfRevision(current), kv.IfRevision(current).Of("reload")))
+}
+
 func TestEvent(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, _ := newStore(t)

@@ -12,7 +12,7 @@ import (
 
 // SetOption is an option of Set: a [Condition] or a [Lifetime], or a pointer to one. Nil and a nil
 // pointer mean no option.
-type SetOption interface{ setOption() }
+type SetOption interface{ setOption() SetOption }
 
 // Lifetime limits how long a key exists: see [TTL] and [Ephemeral]. A key with both is deleted at
 // the earlier end. A write without either makes the key permanent again, except for [Store.Add].
@@ -20,8 +20,6 @@ type Lifetime struct {
 	ephemeral bool
 	ttl       time.Duration
 }
-
-func (Lifetime) setOption() {}
 
 // TTL deletes the key this long after the write, and never earlier, apart from the error of the
 // clocks' rates. It can be late while there is no leader, after an outage or a restart, and for
@@ -43,14 +41,11 @@ func (s *Store) Set(ctx context.Context, key string, value []byte, options ...Se
 	var conditions []Condition
 	op := OpSet(key, value)
 	for _, option := range options {
-		switch o := resolveOption(option).(type) {
+		switch o := resolveOption(option, SetOption.setOption).(type) {
 		case Condition:
 			conditions = append(conditions, o)
 		case Lifetime:
 			op.setLifetime(o)
-		case nil:
-		default:
-			op.err = unknownOption(option)
 		}
 	}
 
