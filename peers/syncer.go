@@ -150,8 +150,10 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 	if cfg.FallbackDir != "" {
 		s.copies = append(s.copies, filepath.Join(cfg.FallbackDir, fileName))
 	}
-	if s.paths = nilptr.Clear(cfg.Paths); s.paths != nil {
-		s.copies = s.paths.Paths(nil)
+	if s.paths = cfg.Paths; s.paths != nil {
+		if err := nilptr.Call(s.paths, func() { s.copies = s.paths.Paths(nil) }); err != nil {
+			return nil, fmt.Errorf("peers: SyncerConfig.Paths is %w", err)
+		}
 	}
 	s.turn <- struct{}{}
 	s.saved, s.state.Path, s.since = s.newestCopy()

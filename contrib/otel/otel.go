@@ -54,24 +54,21 @@ type options struct {
 // WithTracerProvider creates the spans with this provider. The default, also for nil, is the global
 // one, which the program may set later.
 func WithTracerProvider(provider trace.TracerProvider) Option {
-	return func(o *options) { o.provider = clearNil(provider) }
+	return func(o *options) { o.provider = provider }
 }
 
 // WithPropagator sends the headers of this propagator. The default, also for nil, is the global
 // one, and W3C baggage while the program has set none. The W3C trace context is sent in any case,
 // because nodes without tracing and kith's HTTP API pass it on.
 func WithPropagator(propagator propagation.TextMapPropagator) Option {
-	return func(o *options) { o.propagator = clearNil(propagator) }
+	return func(o *options) { o.propagator = propagator }
 }
 
-// clearNil returns nil for an interface value that holds a nil pointer, such as the provider of a
-// program in which tracing is off. It keeps a pointer to a type without fields, which works.
-func clearNil[T any](value T) T {
-	if v := reflect.ValueOf(value); v.Kind() == reflect.Pointer && v.IsNil() && v.Type().Elem().Size() > 0 {
-		var none T
-		return none
-	}
-	return value
+// isNilOfSDK reports whether provider is a nil *TracerProvider of the SDK, as in a program in which
+// tracing is off. The methods of other types may accept a nil receiver.
+func isNilOfSDK(provider trace.TracerProvider) bool {
+	v := reflect.ValueOf(provider)
+	return v.Kind() == reflect.Pointer && v.IsNil() && v.Type().Elem().PkgPath() == "go.opentelemetry.io/otel/sdk/trace"
 }
 
 // Instrument adds tracing to the configuration of a node. Call it once, after you have set
@@ -85,7 +82,7 @@ func Instrument(config *kith.Config, opts ...Option) {
 		}
 	}
 
-	if o.provider == nil {
+	if o.provider == nil || isNilOfSDK(o.provider) {
 		o.provider = otel.GetTracerProvider()
 	}
 	m := &middleware{

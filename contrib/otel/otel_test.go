@@ -330,6 +330,17 @@ func (m marker) Extract(ctx context.Context, _ propagation.TextMapCarrier) conte
 	return ctx
 }
 
+// optionalMarker is a propagator whose methods accept a nil receiver.
+type optionalMarker struct{ _ int }
+
+func (*optionalMarker) Inject(_ context.Context, to propagation.TextMapCarrier) {
+	to.Set("optional", "1")
+}
+func (*optionalMarker) Fields() []string { return []string{"optional"} }
+func (*optionalMarker) Extract(ctx context.Context, _ propagation.TextMapCarrier) context.Context {
+	return ctx
+}
+
 func TestPropagators(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
@@ -338,7 +349,7 @@ func TestPropagators(t *testing.T) {
 		headers, user string
 	}{
 		{"default", nil, nil, "baggage traceparent", "ann"},
-		{"nil pointer", (*marker)(nil), nil, "baggage traceparent", "ann"},
+		{"nil receiver", (*optionalMarker)(nil), nil, "optional traceparent", ""},
 		{"global", nil, marker("global"), "global traceparent", ""},
 		{"option", marker("option"), marker("global"), "option traceparent", ""},
 	} {

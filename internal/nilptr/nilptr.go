@@ -5,17 +5,26 @@ package nilptr
 import (
 	"fmt"
 	"reflect"
+	"slices"
 )
 
-// Clear returns nil if v, an optional setting of an interface type, holds a nil pointer or a nil
-// function. Otherwise it returns v. A nil pointer to a type without fields is kept, because its
-// methods need no receiver.
+// needReceiver lists the packages whose networks, listeners, transports and gatherers cannot work as
+// nil pointers.
+var needReceiver = []string{
+	"net",
+	"net/http",
+	"github.com/kith-go/kith/kithtest/memnet",
+	"github.com/prometheus/client_golang/prometheus",
+}
+
+// Clear returns nil if v, an optional setting of an interface type, holds a nil pointer that is known
+// not to work, such as a nil *http.Transport. Otherwise it returns v: the methods of a program's own
+// type may accept a nil receiver.
 func Clear[T any](v T) T {
-	if isNil(v) {
-		if t := reflect.TypeOf(v); t.Kind() == reflect.Func || t.Elem().Size() > 0 {
-			var none T
-			return none
-		}
+	t := reflect.TypeOf(v)
+	if isNil(v) && t.Kind() == reflect.Pointer && slices.Contains(needReceiver, t.Elem().PkgPath()) {
+		var none T
+		return none
 	}
 	return v
 }

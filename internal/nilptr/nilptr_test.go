@@ -2,11 +2,15 @@ package nilptr_test
 
 import (
 	"bytes"
+	"net"
 	"net/http"
 	"testing"
 
 	"github.com/kith-go/kith/internal/nilptr"
 )
+
+// optional stands for a type of a program, whose methods may accept a nil receiver.
+type optional struct{ _ int }
 
 func TestClear(t *testing.T) {
 	for _, test := range []struct {
@@ -14,10 +18,12 @@ func TestClear(t *testing.T) {
 		cleared bool
 	}{
 		{nil, true},
-		{(*bytes.Buffer)(nil), true},
-		{http.HandlerFunc(nil), true},
+		{(*http.Transport)(nil), true},
+		{(*net.UnixListener)(nil), true},
+		{(*optional)(nil), false},
+		{(func())(nil), false},
 		{(*struct{})(nil), false},
-		{new(bytes.Buffer), false},
+		{new(http.Transport), false},
 		{0, false},
 	} {
 		if cleared := nilptr.Clear(test.value) == nil; cleared != test.cleared {

@@ -239,7 +239,7 @@ type pathList struct{ paths []string }
 
 func (l *pathList) Paths(*peers.Peers) []string { return l.paths }
 
-// A nil pointer in a field of an interface type means the same as nil.
+// A nil pointer that cannot work as a setting of an interface type means the same as nil, or is an error.
 func TestNilPointersInSettings(t *testing.T) {
 	isolatedEnv(t)
 	ctx := t.Context()
@@ -279,7 +279,7 @@ func TestNilPointersInSettings(t *testing.T) {
 		{"unixsocket.Serve", nil, func() error {
 			return unixsocket.Serve(ended, node, unixsocket.Options{Dir: t.TempDir(), Name: "n", HTTP: noListener})
 		}},
-		{"peers.NewSyncer", nil, func() error {
+		{"peers.NewSyncer", errAny, func() error {
 			return errorOf(peers.NewSyncer(peers.SyncerConfig{URL: "http://localhost", Paths: (*pathList)(nil)}))
 		}},
 	})
