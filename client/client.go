@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/kith-go/kith/internal/boottime"
 	"github.com/kith-go/kith/internal/net/httpreuse"
 	"github.com/kith-go/kith/internal/nilptr"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // DefaultAddr is where an agent serves the API by default.
@@ -162,6 +164,9 @@ func parseAddresses(list string, secure bool) (bases []string, err error) {
 		base := strings.TrimSpace(address)
 		if !strings.HasPrefix(base, socketScheme) {
 			if base, err = httpwire.ParseBase(base); err != nil {
+				if textfile.IsQuoted(list) || textfile.IsQuoted(address) {
+					err = textfile.ErrQuoted
+				}
 				return nil, err
 			}
 			if secure && !strings.Contains(address, "://") {
@@ -169,6 +174,12 @@ func parseAddresses(list string, secure bool) (bases []string, err error) {
 			}
 		}
 		bases = append(bases, base)
+	}
+
+	// Quotes around a list spoil only its first and last address. The client works with the others.
+	unspoilt := func(base string) bool { return !strings.ContainsAny(base, "\"'`") }
+	if textfile.IsQuoted(list) && !slices.ContainsFunc(bases, unspoilt) {
+		return nil, textfile.ErrQuoted
 	}
 	return bases, nil
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // DefaultAddr is where an agent serves the API by default.
@@ -21,9 +20,6 @@ func ParseBase(base string) (string, error) {
 	}
 	if redact.HasKey(base) {
 		return "", errors.New("it contains a cluster key")
-	}
-	if textfile.IsQuoted(base) {
-		return "", textfile.ErrQuoted
 	}
 	if !strings.Contains(base, "://") {
 		if host, port, err := net.SplitHostPort(base); err != nil {

@@ -23,10 +23,14 @@ import (
 	"github.com/kith-go/kith/internal/net/httpreuse"
 	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // ParseTarget returns the URL of a target, which is given as a URL or as host:port.
 func ParseTarget(text string) (*url.URL, error) {
+	if textfile.IsQuoted(text) {
+		return nil, textfile.ErrQuoted
+	}
 	if _, _, err := net.SplitHostPort(text); err != nil && !strings.Contains(text, "://") {
 		return nil, fmt.Errorf("%.100q is neither a URL nor host:port", redact.Value(text))
 	}
