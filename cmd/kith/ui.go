@@ -22,7 +22,7 @@ The address contains the agent's token, which gives all rights. Do not share it,
 it into the browser: other users of this machine can see the arguments of commands. With
 the token of --http-read-token-file as --token-file, the page only reads.
 
-To see the page of another machine, run "kith ui" there, and forward the port that it prints:
+To see the page of another machine, run "kith ui" there, and forward its port:
 ssh -L PORT:127.0.0.1:PORT HOST`,
 		Example: `  kith ui`,
 		Args:    cobra.NoArgs,
