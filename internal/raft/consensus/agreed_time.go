@@ -12,7 +12,10 @@ type agreedClock struct {
 	base  uint64        // agreed time, in milliseconds
 	at    time.Duration // the clock at base
 	heard uint64        // the last agreed time that was applied, or that a leader has stated
-	term  uint64        // of the last leader whose time was adopted; see leader_time.go
+
+	// These are of the last time that was adopted from a leader; see leader_time.go.
+	term    uint64
+	adopted time.Duration // the clock at its arrival
 }
 
 func (c *agreedClock) now(clock time.Duration) uint64 {
@@ -26,14 +29,14 @@ func (c *agreedClock) update(agreed uint64, clock time.Duration) {
 		return
 	}
 	c.heard = agreed
-	c.raise(agreed, clock)
-}
-
-func (c *agreedClock) raise(agreed uint64, clock time.Duration) {
-	drift := uint64(max(0, float64(clock-c.at)*2*session.ClockError) / float64(time.Millisecond))
-	if agreed+drift >= c.now(clock) {
+	if agreed+uint64(drift(clock-c.at)/time.Millisecond) >= c.now(clock) {
 		c.base, c.at = agreed, clock
 	}
+}
+
+// drift returns how much one node's clock can gain on another's in the elapsed time.
+func drift(elapsed time.Duration) time.Duration {
+	return time.Duration(max(0, float64(elapsed)*2*session.ClockError))
 }
 
 // readClock is the agreedClock by which reads show TTLs. It begins again with the first time of each

@@ -68,12 +68,14 @@ func (o *observer) takeLeaderTime(from uint64, v view) {
 }
 
 // adopt takes the time of a leader whose entries this node applies. The first time of a term counts
-// even if it is a step back. After that the highest counts, because it was on its way the shortest.
+// even if it is a step back. A later one that is behind has arrived late. It takes back only what
+// this node's clock may have gained, so that the estimate is never ahead of the leader.
 func (c *agreedClock) adopt(agreed, term uint64, clock time.Duration) {
-	if c.heard = agreed; term != c.term {
-		c.base, c.at, c.term = agreed, clock, term
+	c.at += drift(clock - max(c.adopted, c.at))
+	if term != c.term || agreed > c.now(clock) {
+		c.base, c.at = agreed, clock
 	}
-	c.raise(agreed, clock)
+	c.heard, c.term, c.adopted = agreed, term, clock
 }
 
 // limit steps back to the time of a leader if this node is ahead of it.

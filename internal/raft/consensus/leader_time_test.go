@@ -80,3 +80,21 @@ func TestMemberFollowsLeaderTime(t *testing.T) {
 		})
 	})
 }
+
+// The leader's clock is as slow, and this node's clock as fast, as S11 allows. No message is as quick
+// as the first. An estimate that crept ahead would shorten the TTLs of keys that are written later.
+func TestFastClockDoesNotGainOnLeader(t *testing.T) {
+	const delay = 3 * time.Millisecond
+	leader := func(at time.Duration) uint64 { return uint64(at * 99 / 100 / time.Millisecond) }
+	own := func(at time.Duration) time.Duration { return at * 101 / 100 }
+
+	var c agreedClock
+	c.adopt(0, 1, 0)
+	for sent := time.Second; sent < time.Minute; sent += 100 * time.Millisecond {
+		arrived := sent + delay
+		c.adopt(leader(sent), 1, own(arrived))
+		if got := c.now(own(arrived)); got < leader(sent) || got > leader(arrived) {
+			t.Fatalf("after %v the estimate is %d ms, and the leader's time is %d ms", arrived, got, leader(arrived))
+		}
+	}
+}
