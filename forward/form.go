@@ -72,7 +72,7 @@ func contentOf(r *http.Request) bodyContent {
 	return parsable
 }
 
-// contentAfterMultipart tells the client's exhausted body from one that middleware has restored or set.
+// contentAfterMultipart distinguishes the client's exhausted body from a restored or replaced one.
 func contentAfterMultipart(r *http.Request) bodyContent {
 	if r.Body == nil || isServersOwn(r.Body) { // at most an epilogue is left
 		return spent

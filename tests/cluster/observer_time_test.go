@@ -8,7 +8,7 @@ import (
 	"github.com/kith-go/kith/tests/sim"
 )
 
-// The ages of locks and shards count in agreed time. An observer has the leader's, also if nobody writes.
+// The ages of locks and shards count in agreed time. An observer has the leader's time, even without writes.
 func TestObserverFollowsLeaderTime(t *testing.T) {
 	const fault = 30 * time.Second
 	for name, happen := range map[string]func(*testing.T, *kithtest.Cluster){

@@ -1,5 +1,5 @@
 // Package upkeep keeps the parts of a running node in step: it passes on what gossip reports, keeps
-// the node's address correct, saves those of its peers, watches DNS, finds observers that have died
+// the node's address correct, saves its peers' addresses, watches DNS, finds observers that have died
 // or that gossip has missed, and deletes the drain marks of nodes that are gone.
 package upkeep
 

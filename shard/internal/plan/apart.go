@@ -17,7 +17,7 @@ func (l suspectLoad) admits(s rules.Suspect) bool {
 	return l.count < min(cmp.Or(l.limit, s.Limit), s.Limit)
 }
 
-// assignSuspects chooses the workers of the suspects. Those of trials go into owners, so that they
+// assignSuspects chooses the workers of the suspects. The workers for trials go into owners, so that they
 // displace no other shard. The others become fixed, and count in the balance.
 func (a assigner) assignSuspects(owners []int, fixed []bool) {
 	for _, s := range a.verdict.Suspects {
