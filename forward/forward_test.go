@@ -318,8 +318,16 @@ func TestSlowReadersBoundMemory(t *testing.T) {
 			io.Copy(w, &down)
 		})
 
-		ctx := sim.WithTimeout(t, time.Second)
-		s.front(s.Node("charlie")).ServeHTTP(stalledClient{httptest.NewRecorder(), ctx}, httptest.NewRequestWithContext(ctx, "PUT", "/", &up))
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		ctx, hangUp := context.WithCancel(t.Context())
+		defer hangUp()
+		front := s.front(s.Node("charlie"))
+		wg.Go(func() {
+			front.ServeHTTP(stalledClient{httptest.NewRecorder(), ctx}, httptest.NewRequestWithContext(ctx, "PUT", "/", &up))
+		})
+
+		time.Sleep(time.Second) // the bytes are counted while the client stalls, and not after it has left
 		for _, n := range []int64{up.read.Load(), down.read.Load()} {
 			if n == 0 || n > 128<<10 {
 				t.Errorf("%d bytes wait for a reader", n)
