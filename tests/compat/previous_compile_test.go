@@ -101,6 +101,8 @@ func TestListedPanic(t *testing.T)    { panic("changed") }
 func TestPasses(t *testing.T)         {}
 func TestLucky(t *testing.T)          {}
 func TestUnlucky(t *testing.T)        { t.Fail() }
+func TestSame(t *testing.T)           { t.Fail() }
+func TestSameName(t *testing.T)       { t.Fail() }
 func TestTable(t *testing.T) {
 	t.Run("listed", func(t *testing.T) { t.Fail() })
 	t.Run("other", func(t *testing.T) { t.Fail() })
@@ -109,12 +111,12 @@ func TestTable(t *testing.T) {
 
 	got := checkPackage(t, dir, []string{
 		"TestListedOutdated", "TestListedPanic", "TestPasses", "TestLucky?", "TestUnlucky?", "TestMissing", "TestTable/listed",
-	})
+	}, []string{"TestSame"})
 	want := []string{
 		"TestOutdated is not listed, and does not compile",
 		"TestPasses is listed, but does not fail",
 		"TestMissing is listed, but does not exist",
-		"tests fail that are not listed: [TestTable TestTable/other]",
+		"tests fail that are not listed: [TestSameName TestTable TestTable/other]",
 	}
 	if !slices.EqualFunc(got, want, strings.HasPrefix) {
 		t.Errorf("got the problems %q, want %q", got, want)

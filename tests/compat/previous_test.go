@@ -22,12 +22,15 @@ var previousTests = flag.String("previous.tests", "", "the `commit` whose tests 
 // programs that are worse than at a release, and the reasons.
 const differencesFile = "testdata/differences.txt"
 
-// nodeTests has most tests of package kith. Only its short tests run: the long ones are mainly random
-// faults, which the source has, too.
+// nodeTests and its subdirectories have most tests of package kith. Only their short tests run: the long
+// ones are mainly random faults, which the source has, too.
 const nodeTests = "tests/cluster"
 
-// TestPrevious runs a release's own tests of the public packages of the root module with the source.
-// Exactly the tests in differencesFile must fail, or no longer compile.
+func inNodeTests(dir string) bool { return strings.HasPrefix(dir+"/", nodeTests+"/") }
+
+// TestPrevious runs a release's own tests of the public packages of the root module with the source,
+// except those that the source has, too. Exactly the tests in differencesFile must fail, or no longer
+// compile.
 func TestPrevious(t *testing.T) {
 	if *previousTests == "" {
 		t.Skip(`no release to take tests from; use "make test-previous"`)
@@ -45,7 +48,8 @@ func TestPrevious(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	dirs := testedPackages(t, release)
+	selections := selectTests(t, release, root, listed)
+	dirs := slices.Sorted(maps.Keys(selections))
 	for _, dir := range dirs {
 		replaceTests(t, filepath.Join(root, dir), filepath.Join(release, dir))
 	}
@@ -58,12 +62,18 @@ func TestPrevious(t *testing.T) {
 	for _, dir := range dirs {
 		t.Run(dir, func(t *testing.T) {
 			t.Parallel()
-			var flags []string
-			if dir == nodeTests {
-				flags = []string{"-test.short"}
+			s := selections[dir]
+			t.Logf("%d tests are the same in the source, %d run: %s", len(s.same), len(s.run), s.run)
+			if len(s.run) == 0 {
+				return
 			}
 
-			for _, problem := range checkPackage(t, filepath.Join(root, dir), listed[dir], flags...) {
+			var flags []string
+			if inNodeTests(dir) {
+				t.Log("the long tests among them are skipped")
+				flags = []string{"-test.short"}
+			}
+			for _, problem := range checkPackage(t, filepath.Join(root, dir), listed[dir], s.same, flags...) {
 				t.Error(problem)
 			}
 		})
@@ -95,18 +105,20 @@ func parseDifferences(text string) (map[string][]string, error) {
 // testedPackages returns the directories with the tests of the root module's public packages.
 func testedPackages(t *testing.T, root string) []string {
 	t.Helper()
-	dirs := []string{nodeTests}
+	var dirs []string
 	err := fs.WalkDir(os.DirFS(root), ".", func(dir string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.IsDir() {
 			return err
 		}
 
-		// Package zmq needs cgo.
 		_, err = os.Stat(filepath.Join(root, dir, "go.mod"))
-		if dir != "." && err == nil || hasElement(dir, "cmd", "examples", "internal", "testdata", "tests", "zmq") {
+		if dir != "." && err == nil || hasElement(dir, "testdata") {
 			return fs.SkipDir
 		}
-		if len(testFiles(filepath.Join(root, dir))) > 0 {
+
+		// Package zmq needs cgo.
+		public := !hasElement(dir, "cmd", "examples", "internal", "tests", "zmq")
+		if (public || inNodeTests(dir)) && len(testFiles(filepath.Join(root, dir))) > 0 {
 			dirs = append(dirs, dir)
 		}
 		return nil
@@ -131,15 +143,18 @@ func replaceTests(t *testing.T, dir, from string) {
 		}
 	}
 
+	if err := os.MkdirAll(dir, 0o755); err != nil { // the source may have moved the tests
+		t.Fatal(err)
+	}
 	data, _ := filepath.Glob(filepath.Join(from, "testdata"))
 	runIn(t, from, "cp", slices.Concat([]string{"-R"}, testFiles(from), data, []string{dir})...)
 }
 
 var failedTest = regexp.MustCompile(`(?m)^ *--- FAIL: (\S+)`)
 
-// checkPackage runs the tests in dir. It returns the failures that are not listed, and the listed
-// tests that do not fail. One with a "?" after its name may pass or fail.
-func checkPackage(t *testing.T, dir string, listed []string, flags ...string) (problems []string) {
+// checkPackage runs the tests in dir, except those in same. It returns the failures that are not
+// listed, and the listed tests that do not fail. One with a "?" after its name may pass or fail.
+func checkPackage(t *testing.T, dir string, listed, same []string, flags ...string) (problems []string) {
 	t.Helper()
 	binary, removed := compileTests(t, dir)
 	run := func(args ...string) (string, error) {
@@ -155,8 +170,12 @@ func checkPackage(t *testing.T, dir string, listed []string, flags ...string) (p
 		}
 	}
 
-	// Each listed test has a process of its own, because it may panic or hang.
 	var skip []string
+	for _, name := range same {
+		skip = append(skip, "^"+name+"$")
+	}
+
+	// Each listed test has a process of its own, because it may panic or hang.
 	for _, name := range listed {
 		name, mayPass := strings.CutSuffix(name, "?")
 		if removed[name] != "" {
