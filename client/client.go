@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -174,12 +173,6 @@ func parseAddresses(list string, secure bool) (bases []string, err error) {
 			}
 		}
 		bases = append(bases, base)
-	}
-
-	// Quotes around a list spoil only its first and last address. The client works with the others.
-	unspoilt := func(base string) bool { return !strings.ContainsAny(base, "\"'`") }
-	if textfile.IsQuoted(list) && !slices.ContainsFunc(bases, unspoilt) {
-		return nil, textfile.ErrQuoted
 	}
 	return bases, nil
 }

@@ -50,6 +50,10 @@ func TestNewProxy(t *testing.T) {
 		{"/x", "ftp://example.com", "scheme"},
 		{"/x", "http://user:pw@example.com", "user"},
 		{"/x", "http://example.com/?q=1", "query"},
+		{"/x", `"http://example.com"`, "in quotes"},
+		{"/x", `'example.com:80'`, "in quotes"},
+		{"/x", `"example.com"`, "in quotes"},
+		{"/x", `"example.com":80`, ""}, // only its requests fail, so the agent starts
 	} {
 		_, err := NewProxy(tt.path, tt.target)
 		if (err == nil) != (tt.wantErr == "") || err != nil && !strings.Contains(err.Error(), tt.wantErr) {

@@ -28,9 +28,14 @@ import (
 
 // ParseTarget returns the URL of a target, which is given as a URL or as host:port.
 func ParseTarget(text string) (*url.URL, error) {
-	if textfile.IsQuoted(text) {
+	target, err := parseTarget(text)
+	if err != nil && textfile.IsQuoted(text) {
 		return nil, textfile.ErrQuoted
 	}
+	return target, err
+}
+
+func parseTarget(text string) (*url.URL, error) {
 	if _, _, err := net.SplitHostPort(text); err != nil && !strings.Contains(text, "://") {
 		return nil, fmt.Errorf("%.100q is neither a URL nor host:port", redact.Value(text))
 	}
