@@ -48,6 +48,7 @@ func TestMixedFleet(t *testing.T) {
 	t.Run("journals", testMixedJournals)
 	t.Run("forwarding", testMixedForwarding)
 	t.Run("counters", testMixedCounters)
+	t.Run("replicas", testMixedReplicas)
 }
 
 // testFleetUpgrade upgrades voters and observers one by one. After each step, functions, shards and
