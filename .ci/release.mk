@@ -43,7 +43,7 @@ tags: ## tag all modules of each release; pushes nothing
 # With "make test-race mixed", this has all that BRIEF=1 leaves out.
 .PHONY: test-simulations
 test-simulations: tools ## run all directed tests of clusters in virtual time
-	$(RUN) all ./tests/cluster ./tests/faults ./tests/impatient ./shard ./cron
+	$(RUN) all ./tests/cluster/... ./tests/faults ./tests/impatient ./shard ./cron
 
 # Callers give up all kinds of calls on real sockets, with the race detector, while nodes restart.
 .PHONY: test-impatient
@@ -216,8 +216,8 @@ fresh-seeds: ## run 200 new seeds of each random test
 # What is too slow for a release. Takes several hours.
 soak: tools seeds ## run many seeds, and mixed clusters of all other releases, for hours
 	$(MAKE) mixed REV="$(BETWEEN)"
-	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
-	$(GO) test ./tests/cluster -count=1 -timeout 4h -run TestNothingPilesUp -piles.time 168h
+	$(GO) test ./tests/cluster/observers -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
+	$(GO) test ./tests/cluster/api -count=1 -timeout 4h -run TestNothingPilesUp -piles.time 168h
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50
 	$(GO) test -count=1 -timeout 1h -v ./tests/models -models.large -run LargeBounds
 	$(GO) test -count=1 -timeout 1h ./internal/storage/wal -seeds 500

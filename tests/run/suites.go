@@ -23,14 +23,20 @@ const packageLimit = "-timeout=40m"
 
 // slowest are the packages that start first, so that none of them runs alone at the end.
 var slowest = []string{
-	"tests/cluster", "tests/faults", "cmd/kith", "internal/mutation", "tests/install", "tests/e2e", "httpapi",
+	"tests/cluster/discovery", "tests/cluster/observers", "tests/cluster/api",
+	"tests/cluster/setup", "tests/cluster/operations", "tests/cluster/consensus",
+	"tests/faults", "cmd/kith", "internal/mutation", "tests/install", "tests/e2e", "httpapi",
 	"tests/impatient", "gateway/redis", "tests/docs", "transport/enginetest", "gateway/unixsocket",
 }
 
 // simulations are the packages whose long tests never have the race detector, because they would take
 // a quarter of an hour. A few seeds of "make faults" have it, "make test-impatient", and their short
 // tests unless the run is brief.
-var simulations = []string{"tests/cluster", "tests/faults", "tests/impatient", "shard", "cron"}
+var simulations = []string{
+	"tests/cluster/discovery", "tests/cluster/observers", "tests/cluster/api",
+	"tests/cluster/setup", "tests/cluster/operations", "tests/cluster/consensus",
+	"tests/faults", "tests/impatient", "shard", "cron",
+}
 
 // withLibzmq are the packages whose tests need cgo. They share the build of the race detector.
 var withLibzmq = []string{"transport/enginetest", "transport/zmq"}

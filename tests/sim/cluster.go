@@ -136,3 +136,15 @@ func CheckCluster(t *testing.T, c *kithtest.Cluster) {
 		}
 	}
 }
+
+// WithObservers runs fn with three voters and the observers web-1, web-2 and so on, all ready.
+func WithObservers(t *testing.T, n int, opts kithtest.Options, fn func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node)) {
+	t.Helper()
+	opts.Conditions = LAN
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		AwaitReady(t, c)
+		observers := AddObservers(c, n)
+		AwaitReady(t, c)
+		fn(t, c, observers)
+	})
+}

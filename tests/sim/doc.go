@@ -1,3 +1,4 @@
-// Package sim has the helpers that tests/cluster and tests/faults share, for clusters of package
-// kithtest. A function that takes a test ends it after an error, so call it from the test's goroutine.
+// Package sim has the helpers that the packages of tests/cluster and tests/faults share, mostly for
+// clusters of package kithtest. A function that takes a test ends it after an error, so call it
+// from the test's goroutine.
 package sim

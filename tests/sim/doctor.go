@@ -57,3 +57,17 @@ func Blames(findings []kithtype.Finding, name string, words ...string) bool {
 		return f.Level != kithtype.LevelOK && named.MatchString(f.Text) && !slices.ContainsFunc(words, lacks)
 	})
 }
+
+// AwaitProblem waits until the problems in the status of n contain all of words.
+func AwaitProblem(t *testing.T, c *kithtest.Cluster, n *kith.Node, words ...string) {
+	t.Helper()
+	c.Await(fmt.Sprintf("%s to say %q", n.Name(), words), func() bool {
+		problems := strings.Join(n.Status().Problems, "\n")
+		for _, w := range words {
+			if !strings.Contains(problems, w) {
+				return false
+			}
+		}
+		return true
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -126,4 +127,46 @@ func RandomBytes(n int) []byte {
 	b := make([]byte, n)
 	rand.Read(b)
 	return b
+}
+
+// WriteUntilSnapshot writes until the node has written another snapshot.
+func WriteUntilSnapshot(t *testing.T, n *kith.Node) {
+	t.Helper()
+	for before := n.Status().Consensus.SnapshotIndex; n.Status().Consensus.SnapshotIndex == before; {
+		MustSet(t, n, "filler", strings.Repeat("x", 4096))
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// WhileServing writes on a node while fn runs, and checks that no write fails.
+func WhileServing(t *testing.T, on *kith.Node, fn func()) {
+	t.Helper()
+	stop, done := make(chan struct{}), make(chan error, 1)
+	go func() {
+		for {
+			select {
+			case <-stop:
+				done <- nil
+				return
+			case <-time.After(50 * time.Millisecond):
+			}
+			if _, err := on.KV().Set(WithTimeout(t, 10*time.Second), "served", []byte("x")); err != nil {
+				done <- err
+				return
+			}
+		}
+	}()
+	fn()
+	close(stop)
+	if err := <-done; err != nil {
+		t.Errorf("a write on %s: %v", on.Name(), err)
+	}
+}
+
+// CheckServesNothing checks that a node answers no read for half a minute.
+func CheckServesNothing(t *testing.T, n *kith.Node) {
+	t.Helper()
+	if _, err := n.KV().Get(WithTimeout(t, 30*time.Second), "owner"); err == nil || errors.Is(err, kv.ErrNotFound) {
+		t.Errorf("%s serves a cluster: %v", n.Name(), err)
+	}
 }

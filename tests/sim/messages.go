@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/transport"
 )
@@ -43,4 +44,35 @@ func SendToMembers(ctx context.Context, from *kith.Node, name string) (accepted 
 		}
 	}
 	return accepted, nil
+}
+
+// HandleWhoami makes a node answer "whoami" with its name, the caller's name and the request's body.
+func HandleWhoami(t testing.TB, n *kith.Node) {
+	t.Helper()
+	err := n.Handle("whoami", func(_ context.Context, r transport.Message) (transport.Message, error) {
+		return transport.Message{Body: fmt.Appendf(nil, "%s for %s: %s", n.Name(), r.Peer, r.Body)}, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// CheckWhoami checks the answer of peer to a request from another node.
+func CheckWhoami(t testing.TB, from *kith.Node, peer string) {
+	t.Helper()
+	reply, err := from.Request(WithTimeout(t, time.Minute), peer, "whoami", []byte("hello"))
+	want := fmt.Sprintf("%s for %s: hello", peer, from.Name())
+	if err != nil || string(reply.Body) != want || reply.Peer != peer {
+		t.Errorf("request from %s to %s: got %q from %s, %v; want %q", from.Name(), peer, reply.Body, reply.Peer, err, want)
+	}
+}
+
+// CheckAllRequests calls [CheckWhoami] for all pairs of running nodes. Call [HandleWhoami] first.
+func CheckAllRequests(t testing.TB, c *kithtest.Cluster) {
+	t.Helper()
+	for _, from := range c.Nodes() {
+		for _, to := range c.Nodes() {
+			CheckWhoami(t, from, to.Name())
+		}
+	}
 }

@@ -1,0 +1,103 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/bootstrap"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
+)
+
+// withUpgraded runs fn with three voters whose cluster an earlier release has formed, so that it
+// has feature level 1.
+func withUpgraded(t *testing.T, fn func(*testing.T, *kithtest.Cluster)) {
+	const dir = "/state"
+	opts := kithtest.Options{Absent: kithtest.Names(3), Configure: func(_ string, cfg *kith.Config) {
+		if !cfg.Observer {
+			cfg.Dir = dir
+		}
+	}}
+
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		var voters []bootstrap.Member
+		for i, p := range c.Peers().Peers {
+			voters = append(voters, bootstrap.Member{RaftID: uint64(i + 1), Name: p.Name, PID: p.PID, Directory: fmt.Sprintf("%032x", i)})
+		}
+		record, err := bootstrap.RecordOf(strings.Repeat("c", 32), voters)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, v := range voters {
+			fs := c.Disk(v.Name).Mount()
+			id := bootstrap.Identity{Directory: v.Directory, Name: v.Name, RaftID: v.RaftID, Record: record}
+			if err := errors.Join(fs.MkdirAll(dir), bootstrap.InDirectory(fs, dir).Save(id)); err != nil {
+				t.Fatal(err)
+			}
+			c.Restart(v.Name)
+		}
+		fn(t, c)
+	})
+}
+
+func TestNewClusterHasDefaultFeatureLevel(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		kithtest.Virtual(t, size, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+			check := func(when string) {
+				sim.AwaitReady(t, c)
+				for _, n := range c.Nodes() {
+					if level := n.Status().Consensus.FeatureLevel; level != state.DefaultFeature {
+						t.Errorf("%d voters, %s: %s has level %d", size, when, n.Name(), level)
+					}
+				}
+			}
+			check("at the start")
+
+			c.Add("late")
+			check("after a join")
+
+			c.PowerOff("alpha")
+			c.Restart("alpha")
+			check("after a restart")
+		})
+	}
+}
+
+// An upgraded cluster waits ten minutes before it raises its feature level, unless something needs that.
+func TestFeatureLevelRisesOnDemand(t *testing.T) {
+	for name, need := range map[string]func(*testing.T, *kithtest.Cluster){
+		"observer": func(t *testing.T, c *kithtest.Cluster) { c.AddObserver("web") },
+		"observer while a voter is down": func(t *testing.T, c *kithtest.Cluster) {
+			c.Kill(sim.AwaitLeader(t, c).Name())
+			c.AddObserver("web")
+		},
+		"shards": func(t *testing.T, c *kithtest.Cluster) {
+			idle := func(context.Context, *shard.Shard) error { return nil }
+			if err := c.Node("alpha").Shards("tenants", 4).Run(sim.WithTimeout(t, time.Second), idle); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withUpgraded(t, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
+				time.Sleep(10 * time.Second)
+				before := sim.AwaitLeader(t, c).Status().Consensus.FeatureLevel
+
+				need(t, c)
+				time.Sleep(time.Second)
+				if now := sim.AwaitLeader(t, c).Status().Consensus.FeatureLevel; before != 1 || now != 2 {
+					t.Errorf("the level was %d and is %d", before, now)
+				}
+			})
+		})
+	}
+}

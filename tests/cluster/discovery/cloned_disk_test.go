@@ -1,0 +1,61 @@
+package discovery_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
+)
+
+// Of two machines with one name and one state, the one that starts later ends. It reports that the
+// state was copied, and what to do.
+func TestClonedDisk(t *testing.T) {
+	long.Test(t)
+	for _, tc := range []struct {
+		name       string
+		cloneFirst bool
+		pause      time.Duration
+	}{
+		{"clone starts later", false, time.Second},
+		{"original starts later", true, 10 * time.Second},
+		{"original starts before gossip has missed it", true, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+				first, second := sim.NewNewcomer(t, c, 1), sim.NewNewcomer(t, c, 2)
+				node := first.Start(t)
+				c.Network().Host(first.Addr).Kill()
+				node.Close()
+				c.Network().Host(first.Addr).Start()
+
+				second.Disk, second.HostName = first.Disk.Clone(), first.HostName
+				if tc.cloneFirst {
+					first, second = second, first
+				}
+				node = first.Start(t)
+				time.Sleep(tc.pause)
+
+				later, err := second.TryStart(sim.WithTimeout(t, time.Minute), t)
+				if err == nil {
+					c.Await("the later node to end", func() bool { return later.Context().Err() != nil })
+					err = context.Cause(later.Context())
+				}
+				if !errors.Is(err, kith.ErrNameTaken) {
+					t.Fatalf("the later node: %v", err)
+				}
+				for _, word := range []string{"was copied", first.Addr.String(), "empty /state"} {
+					if !strings.Contains(err.Error(), word) {
+						t.Errorf("the error lacks %q: %v", word, err)
+					}
+				}
+				sim.Must(t, node.Context().Err())
+			})
+		})
+	}
+}
