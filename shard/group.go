@@ -74,6 +74,7 @@ func (m *localMember) adopt(p *record.Plan) {
 	m.setView(m.view.WithPlan(p))
 	m.remembered, m.patience = p, patience{planned: time.Now(), changed: time.Now()}
 	m.probation.follow(p, m.id)
+	m.notePauses(p)
 
 	planned := p.WorkerIDs()
 	maps.DeleteFunc(m.left, func(id uint64, _ bool) bool { return !planned[id] })

@@ -61,8 +61,31 @@ func (s *Set) Retry(ctx context.Context, indexes ...int) (retried []int, err err
 	return retried, nil
 }
 
+// pause is the pause of a shard in quarantine, by this node's clock. The agreed time lacks an outage
+// in which the voters have restarted (S17), and would lengthen the pause by that much.
+type pause struct {
+	revision uint64 // at which it has begun
+	end      time.Time
+}
+
+// notePauses replaces w.pauses by the pauses in a plan. A pause that is known already keeps its end.
+func (w *worker) notePauses(p *record.Plan) {
+	known := w.pauses
+	w.pauses = make(map[int]pause)
+	for _, t := range p.Ledger.Troubles {
+		switch q := t.Quarantine; {
+		case !t.IsQuarantined():
+		case known[t.Index].revision == q.Revision:
+			w.pauses[t.Index] = known[t.Index]
+		default:
+			left := q.Due.Since(record.Instant(w.set.manager.agreedTime()))
+			w.pauses[t.Index] = pause{revision: q.Revision, end: time.Now().Add(left)}
+		}
+	}
+}
+
 // readRetries returns the revisions of the calls of Retry for the shards in a plan's ledger, by index. p may
-// be nil.
+// be nil. A pause that is over by this node's clock counts as a call just after its beginning.
 func (w *worker) readRetries(p *record.Plan) map[int]uint64 {
 	if p == nil || p.Ledger.Troubles == nil {
 		return nil
@@ -73,6 +96,9 @@ func (w *worker) readRetries(p *record.Plan) map[int]uint64 {
 		for _, t := range p.Ledger.Troubles {
 			item, _ := machine.Get(w.set.retryKey(t.Index))
 			retries[t.Index] = item.Revision
+			if own, ok := w.pauses[t.Index]; ok && passed(own.end) {
+				retries[t.Index] = max(item.Revision, own.revision+1)
+			}
 		}
 	})
 	return retries

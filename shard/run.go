@@ -104,6 +104,7 @@ type worker struct {
 	history    rules.History
 	remembered *record.Plan    // the last one seen, in any session
 	left       map[uint64]bool // its workers that have left in order, by ID
+	pauses     map[int]pause   // of its shards in quarantine, by index
 	yielded    error           // see checkCount
 
 	unready atomic.Pointer[string] // the last error, while it makes its node unready

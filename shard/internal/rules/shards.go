@@ -52,6 +52,10 @@ func JudgeShards(f SetFacts) ShardVerdict {
 		j.Ledger.Deaths[i].Shards = slices.Clone(d.Shards)
 	}
 
+	for i, t := range j.Ledger.Troubles { // the time may have stepped back since a trial has begun (S17)
+		j.Ledger.Troubles[i].Quarantine.Trial = min(t.Quarantine.Trial, j.Now)
+	}
+
 	nodes := make(map[string]bool)
 	for _, w := range f.Workers {
 		nodes[w.Node], j.failed = true, j.failed.Union(w.Failed)
