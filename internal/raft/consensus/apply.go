@@ -55,6 +55,7 @@ func (c *core) applyToMachine(entries []*pb.Entry) (all state.Outcome, err error
 		all.Ended = append(all.Ended, out.Ended...)
 		all.Events = append(all.Events, out.Events...)
 		all.Imported, all.Observers = all.Imported || out.Imported, all.Observers || out.Observers
+		all.ReadHistory = all.ReadHistory || out.ReadHistory
 	}
 	c.readClock.follow(c.machine.Time(), c.machine.Term(), c.clock())
 	return all, nil

@@ -49,6 +49,8 @@ type facts struct {
 	syncs       syncs
 	shortestTTL time.Duration  // of the nodes' own sessions
 	machine     *state.Machine // other goroutines read it under core.mu
+
+	slowSweepEnd time.Duration // see noteHistoryRead
 }
 
 // IsRemoved reports whether the member with this Raft ID was removed from the cluster, as far as

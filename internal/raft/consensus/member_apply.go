@@ -55,6 +55,9 @@ func (m *member) apply(entries []*pb.Entry) error {
 	}
 	m.notifySubscribers(out)
 
+	if out.ReadHistory {
+		m.noteHistoryRead()
+	}
 	if out.Imported {
 		// Release 0.3.0 cannot apply an import, but can start from a snapshot.
 		m.snapshots.wanted = true

@@ -21,10 +21,6 @@ const (
 	// to entriesPerRoundTrip entries overlap.
 	minDistance         = 500 * time.Microsecond
 	entriesPerRoundTrip = 16
-	// sweepPause is how long the leader must have been idle before it proposes an entry only to
-	// delete more expired keys. Fast writes that follow each other delete them with their own entries,
-	// and wait for no others. On a slower disk, a write waits for one more sync at most.
-	sweepPause = 3 * time.Millisecond
 )
 
 // proposeBatches proposes queued commands. Batches that other nodes have sent to a former leader
@@ -76,20 +72,6 @@ func (l *leader) proposeDelay() (time.Duration, bool) {
 		return l.batchDelay.remaining(l.clock(), q.commands+own), true
 	}
 	return max(0, maxEntryDelay-(l.clock()-l.proposedAt)), true
-}
-
-// sweepDelay is proposeDelay for an entry without commands. An entry deletes a limited number of
-// expired keys, and the rest need not wait for the next tick.
-func (l *leader) sweepDelay() (time.Duration, bool) {
-	if due, ok := l.machine.NextExpiry(); !ok || due > l.machine.Time() || l.inFlight >= entriesPerRoundTrip {
-		return 0, false
-	}
-	return max(0, sweepPause-(l.clock()-max(l.proposedAt, l.appliedAt))), true
-}
-
-func (l *leader) isSweepDue() bool {
-	delay, ok := l.sweepDelay()
-	return ok && delay == 0
 }
 
 // schedulePropose makes the loop propose what is still queued when its delay is over.
@@ -158,8 +140,14 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 		data = state.AppendBatch(data, b)
 	}
 
+	// One proposal reaches a follower as one append, so its entries share an fsync there, too.
+	entries := []*pb.Entry{{Data: data}}
+	for range l.extraSweeps() {
+		entries = append(entries, &pb.Entry{Data: state.AppendEntryHeader(nil, l.term, now, nil)})
+	}
+
 	// Raft refuses proposals while this node transfers leadership.
-	if err := l.node.Propose(data); err != nil {
+	if err := l.node.Step(&pb.Message{Type: pb.MsgProp.Enum(), From: new(l.id), Entries: entries}); err != nil {
 		l.log.Debug("raft refused a proposal", "error", err)
 		l.proposals.Retry(l.tick) // other nodes send theirs to the next leader
 		l.queue.refused()
@@ -168,8 +156,10 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	}
 
 	l.leases.Proposed()
-	l.queue.proposed()
-	l.inFlight++
+	for range entries {
+		l.queue.proposed()
+	}
+	l.inFlight += len(entries)
 	l.proposedAt = l.clock()
 	l.commitDelay.proposed(l.proposedAt)
 	return true

@@ -74,6 +74,9 @@ type Outcome struct {
 	Imported bool
 	// Observers means that an observer was added or removed.
 	Observers bool
+	// ReadHistory means that a condition on a prefix was evaluated, which needs all changes since
+	// its revision.
+	ReadHistory bool
 }
 
 // Answer is the result of a command or of a registration.

@@ -124,6 +124,7 @@ func (m *Machine) evaluate(c *statepb.Condition) (holds bool, actual uint64) {
 		i, ok := q.Find(c.Token)
 		return ok && i < q.Holding() && (c.First == 0 || uint64(i) < c.First), 0
 	case statepb.Condition_PREFIX_UNCHANGED:
+		m.out.ReadHistory = true
 		last := m.history.lastKeyChange(c.Name, c.Revision)
 		return last == 0 && c.Revision >= m.history.compacted, last
 	}

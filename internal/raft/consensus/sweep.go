@@ -1,0 +1,47 @@
+package consensus
+
+import "time"
+
+// An entry deletes a limited number of expired keys (S17), and an idle leader proposes one in each
+// tick. If that leaves keys behind, the leader adds sweeps: entries without commands.
+
+const (
+	// sweepPause is the time for each sweep. It leaves most of the Raft loop to other work.
+	sweepPause = 3 * time.Millisecond
+	// slowSweepTime is how long the leader adds no sweeps after a condition on a prefix.
+	slowSweepTime = time.Hour
+)
+
+// noteHistoryRead is called when a condition on a prefix was applied. Such a condition fails if the
+// history no longer reaches its revision. Sweeps replace the default history within 50 ms, so a
+// program that needs longer from its read to its commit would fail until the last key is gone.
+func (m *member) noteHistoryRead() { m.slowSweepEnd = m.now + slowSweepTime }
+
+// sweepRoom returns how many sweeps may be added to the entries in flight.
+func (l *leader) sweepRoom() int {
+	if due, ok := l.machine.NextExpiry(); !ok || due > l.machine.Time() || l.now < l.slowSweepEnd {
+		return 0
+	}
+	return max(0, entriesPerRoundTrip-l.inFlight)
+}
+
+// sweepDelay is proposeDelay for a sweep. The leader must have been idle for longer than a commit
+// takes, so that writes that follow each other never wait for the fsync of a sweep.
+func (l *leader) sweepDelay() (time.Duration, bool) {
+	if l.sweepRoom() == 0 {
+		return 0, false
+	}
+	idle := l.clock() - max(l.proposedAt, l.appliedAt)
+	return max(0, max(sweepPause, 2*l.syncs.usual(l.now))-idle), true
+}
+
+func (l *leader) isSweepDue() bool {
+	delay, ok := l.sweepDelay()
+	return ok && delay == 0
+}
+
+// extraSweeps returns how many sweeps share the fsync of the next entry. A slow disk has few fsyncs,
+// so each must delete more keys.
+func (l *leader) extraSweeps() int {
+	return max(0, min(int(l.syncs.usual(l.now)/sweepPause), l.sweepRoom()-1))
+}

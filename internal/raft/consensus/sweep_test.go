@@ -1,0 +1,105 @@
+package consensus
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
+	"github.com/kith-go/kith/kithtest/memnet"
+)
+
+// expiringKeys are enough for 40 entries, and more than the history holds.
+const expiringKeys = 40_000
+
+// startExpiry starts three voters with keys that all expire at the time that it returns. "a" leads.
+func startExpiry(t *testing.T) (*env, time.Time) {
+	const perTxn = 100
+	e := newEnv(t)
+	e.configure = func(cfg *Config) { cfg.SegmentBytes, cfg.SnapshotBytes = 8<<20, 8<<20 }
+	e.change("start", []string{"3"})
+	e.campaign("a")
+
+	end := time.Now().Add(5 * time.Second)
+	for i := range expiringKeys / perTxn {
+		txn := new(statepb.Txn)
+		for j := range perTxn {
+			txn.Then = append(txn.Then, &statepb.Op{Key: fmt.Sprint(i, "/", j), TtlMs: uint64(time.Until(end).Milliseconds())})
+		}
+		e.commit("a", &statepb.Command{Op: &statepb.Command_Txn{Txn: txn}})
+	}
+	e.network.SetDefault(memnet.Conditions{Delay: time.Millisecond})
+	return e, end
+}
+
+// isSwept reports whether a node has deleted all keys with a TTL.
+func (e *env) isSwept(name string) (swept bool) {
+	e.running(name).View(func(m *state.Machine) {
+		_, expires := m.NextExpiry()
+		swept = !expires
+	})
+	return swept
+}
+
+func TestSweepOnSlowDisks(t *testing.T) {
+	const fsync = 20 * time.Millisecond
+	for name, writes := range map[string]bool{"idle": false, "writes in a row": true} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				e, end := startExpiry(t)
+				for _, n := range e.nodes {
+					n.disk.OnOp(func(op memdisk.Op) error {
+						if op.Kind == memdisk.Sync {
+							time.Sleep(fsync)
+						}
+						return nil
+					})
+				}
+				time.Sleep(time.Until(end))
+
+				steps, slow := 0, 0
+				for ; !e.isSwept("b"); steps++ {
+					began := time.Now()
+					if writes {
+						e.commit("b", put("key", "value"))
+					} else {
+						time.Sleep(fsync)
+					}
+					if time.Since(began) > fsync*3/2 {
+						slow++
+					}
+				}
+
+				// The entry of a tick can come between two writes.
+				if 2*slow >= steps {
+					t.Errorf("%d of %d writes have waited for a second fsync", slow, steps)
+				}
+				// With one entry for each fsync, it would take 40 of them.
+				if took := time.Since(end); took > 30*fsync {
+					t.Errorf("the keys were gone after %v", took)
+				}
+			})
+		})
+	}
+}
+
+// A program reads, works for a while, and commits unless a key with the prefix has changed. None does.
+func TestPrefixConditionHoldsInSweep(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		e, end := startExpiry(t)
+		time.Sleep(time.Until(end) - time.Second)
+
+		for !e.isSwept("b") {
+			unchanged := &statepb.Condition{Test: statepb.Condition_PREFIX_UNCHANGED, Name: "seat/"}
+			e.running("b").View(func(m *state.Machine) { unchanged.Revision = m.Revision() })
+			time.Sleep(500 * time.Millisecond)
+
+			book := put("seat/1", "taken")
+			book.GetTxn().Conditions = []*statepb.Condition{unchanged}
+			e.commit("b", book)
+		}
+	})
+}
