@@ -38,6 +38,8 @@ func IfValue(value []byte) Condition {
 //
 // It also does not hold if the cluster no longer remembers all changes since that revision: by
 // default it keeps the last 16,384 or 8 MiB, of any keys and locks. Read again, and retry.
+// So that expiring keys do not displace these changes too soon, a cluster that has had this condition
+// in the last hour deletes about 20,000 expired keys a second, apart from 1,000 with each write.
 //
 // It needs feature level 3, and its first use raises the cluster's level, which ends the return to
 // earlier releases. While a node runs a release before 0.5.0, the call fails with ErrInvalid. Until

@@ -12,10 +12,7 @@ type agreedClock struct {
 	base  uint64        // agreed time, in milliseconds
 	at    time.Duration // the clock at base
 	heard uint64        // the last agreed time that was applied, or that a leader has stated
-
-	// These are of the last time that was adopted from a leader; see leader_time.go.
-	term    uint64
-	adopted time.Duration // the clock at its arrival
+	term  uint64        // of the last leader whose time was adopted; see leader_time.go
 }
 
 func (c *agreedClock) now(clock time.Duration) uint64 {

@@ -39,10 +39,21 @@ func TestMemberFollowsLeaderTime(t *testing.T) {
 		app.Entries = []*pb.Entry{{Index: &index, Term: app.Term, Data: state.AppendEntryHeader(nil, 5, index*s, nil)}}
 		return app
 	}
+	// probe is an append after an entry that the member lacks.
+	probe := func(from, term uint64, data []byte) *pb.Message {
+		app := message(pb.MsgApp, from, term)
+		app.Index, app.LogTerm = new(uint64(9)), new(uint64(5))
+		app.Entries = []*pb.Entry{{Index: new(uint64(10)), Term: app.Term, Data: data}}
+		return app
+	}
+	write := func(from, term uint64) *pb.Message {
+		return probe(from, term, state.AppendEntryHeader(nil, term, 0, nil))
+	}
 
 	bubble.Test(t, func(t *testing.T) {
 		m := startMember(t, memdisk.New())
 		inLoop(t, m, func() { m.agreedTime = agreedClock{base: 3600 * s, at: m.clock()} })
+		inLoop(t, m, m.publish)
 
 		for _, step := range []struct {
 			what         string
@@ -55,11 +66,16 @@ func TestMemberFollowsLeaderTime(t *testing.T) {
 			{"the leader's time is adopted", heartbeat(2, 5), 30 * s, 30 * s},
 			{"a late message", appendAt(4, 4), 25 * s, 30 * s},
 			{"a former leader", heartbeat(3, 4), 10 * s, 30 * s},
-			{"a new leader that has restarted", heartbeat(3, 6), 4 * s, 4 * s},
+			{"a new leader's heartbeat, which may be late", heartbeat(3, 6), 4 * s, 30 * s},
+			{"its empty entry", probe(3, 6, nil), 4 * s, 30 * s},
+			{"a write of a leader that has restarted", write(3, 6), 4 * s, 4 * s},
 		} {
 			setLeaderTime(step.msg, step.stated)
 			inLoop(t, m, func() { m.step(step.msg) })
 			inLoop(t, m, func() {
+				if shown := m.status.Load().AgreedTime; shown > step.want {
+					t.Errorf("%s: the status still has %d ms", step.what, shown)
+				}
 				if got := m.agreedTime.now(m.clock()); got != step.want {
 					t.Errorf("%s: the estimate is %v, want %v", step.what,
 						time.Duration(got)*time.Millisecond, time.Duration(step.want)*time.Millisecond)
@@ -68,7 +84,7 @@ func TestMemberFollowsLeaderTime(t *testing.T) {
 		}
 
 		// The member learns of a new term only at the end of a pass.
-		current, former := heartbeat(2, 7), heartbeat(3, 6)
+		current, former := write(2, 7), write(3, 6)
 		setLeaderTime(current, 10*s)
 		setLeaderTime(former, 1*s)
 		inLoop(t, m, func() {
@@ -96,5 +112,28 @@ func TestFastClockDoesNotGainOnLeader(t *testing.T) {
 		if got := c.now(own(arrived)); got < leader(sent) || got > leader(arrived) {
 			t.Fatalf("after %v the estimate is %d ms, and the leader's time is %d ms", arrived, got, leader(arrived))
 		}
+	}
+}
+
+// A message has waited in a connection for the whole of a partition.
+func TestLateMessageCostsNoTime(t *testing.T) {
+	var c agreedClock
+	c.adopt(0, 1, 0)
+	c.adopt(50, 1, time.Hour)
+	if lost := time.Hour - time.Duration(c.now(time.Hour))*time.Millisecond; lost > 50*time.Millisecond {
+		t.Errorf("the estimate has lost %v", lost)
+	}
+}
+
+// The same clocks as in TestFastClockDoesNotGainOnLeader. A late message ends the partition.
+func TestGainInPartitionIsTakenBack(t *testing.T) {
+	const leader, own = time.Hour * 99 / 100, time.Hour * 101 / 100
+
+	var c agreedClock
+	c.adopt(0, 1, 0)
+	c.adopt(50, 1, own)
+	c.adopt(uint64(leader.Milliseconds()), 1, own)
+	if got := time.Duration(c.now(own)) * time.Millisecond; got != leader {
+		t.Errorf("the estimate is %v, and the leader's time is %v", got, leader)
 	}
 }

@@ -106,6 +106,7 @@ func (m *member) sendSnapshot(msg *pb.Message) {
 		t.copied = m.copyState()
 		t.index, msg.Snapshot = m.applied, newSnapshot(m.applied, t.copied.Term(), confState(t.copied.Cluster()))
 	}
+	m.addLeaderTime(msg)
 	if to.contact.Connected {
 		t.connectedAt = to.contact.Addr
 	}

@@ -66,6 +66,28 @@ func TestTTLIsKeptWhenSurvivorLeads(t *testing.T) {
 	}
 }
 
+// The network fails in two steps, and no node restarts. When it heals, the connections first deliver
+// what they have held: the new leader's greeting to the old one, and its last heartbeats to the third.
+func TestTTLIsKeptInPartitionOfAll(t *testing.T) {
+	const ttl = time.Hour
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		makeLeader(t, c, "alpha")
+		written := sim.NoError(c.Node("alpha").KV().Set(t.Context(), "code", nil, kv.TTL(ttl)))
+		expires := time.Now().Add(ttl)
+
+		c.Partition([]string{"alpha"})
+		time.Sleep(2 * time.Second)
+		c.Partition([]string{"alpha"}, []string{"bravo"}, []string{"charlie"})
+		time.Sleep(2 * time.Minute)
+		c.Heal()
+		sim.AwaitReady(t, c)
+
+		sim.MustSet(t, c.Node("alpha"), "other", "")
+		checkShownTTL(t, c, written, expires)
+	})
+}
+
 func TestExpiryOfManyKeys(t *testing.T) {
 	const keys, perTxn = 60_000, 100
 	for name, latency := range map[string]time.Duration{"near": 0, "far": 25 * time.Millisecond} {
