@@ -59,7 +59,7 @@ func (c *call) run(w http.ResponseWriter, fields *http.Request) duty.Outcome {
 		return c.fail(w, fields, http.StatusServiceUnavailable, duty.NotDone, context.Cause(s.calls))
 	}
 
-	c.writer = writer{ResponseWriter: w, call: c, encoding: w.Header()["Content-Encoding"]}
+	c.writer = writer{ResponseWriter: w, call: c, isGet: fields.Method == http.MethodGet, encoding: w.Header()["Content-Encoding"]}
 	panicked := c.callHandler(fields.WithContext(&c.ctx))
 	over := s.calls.Err() != nil
 

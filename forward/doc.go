@@ -25,7 +25,8 @@
 //
 // Routers and compressors write a 200 for a handler that has given up. So if a move or a loss ends the
 // context before the reply begins, an empty or compressed 200 becomes 504. Only an [Endless] request can
-// still answer with a compressed body, or with an empty event stream.
+// still answer with a compressed body, or flush an empty event stream. By default, that is a GET whose
+// reply has the type text/event-stream.
 //
 // If the reply has begun before a failure, it is broken off, so that no client takes a part for the whole.
 // That also works behind middleware that recovers panics, if its http.ResponseWriter has an Unwrap method.

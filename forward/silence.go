@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"io"
+	"net/http"
 	"slices"
 )
 
@@ -21,10 +22,16 @@ func (w *writer) mayHaveGivenUp() bool {
 	return !c.begun.Load() && !c.cut.Load() && (c.interrupted.Load() != nil || c.server.calls.Err() != nil)
 }
 
+// isEndless reports whether the request is endless, or is a subscription that would be once its reply had begun.
+func (w *writer) isEndless() bool {
+	c := w.call
+	return c.endless.Load() || c.server.front.isEndless == nil && w.isGet && namesEventStream(w.Header()["Content-Type"])
+}
+
 // opensEventStream reports whether a flush would begin the events of an endless request. Such a reply
 // may be empty: a browser then connects again, which it does not after a 504.
 func (w *writer) opensEventStream() bool {
-	return w.call.endless.Load() && len(w.withheld) == 0 && namesEventStream(w.Header()["Content-Type"])
+	return w.isEndless() && namesEventStream(w.Header()["Content-Type"])
 }
 
 // isCompressed reports whether the handler or inner middleware has chosen an encoding for the body.
@@ -38,21 +45,37 @@ func (w *writer) isCompressed() bool {
 // ends: its reply begins once the body has content.
 func (w *writer) writeCompressed(p []byte) (int, error) {
 	n := min(len(p), maxEmptySize-len(w.withheld))
-	if w.withheld = append(w.withheld, p[:n]...); !w.call.endless.Load() {
+	if w.withheld = append(w.withheld, p[:n]...); !w.isEndless() {
 		return 0, context.Cause(w.call.server.calls)
 	}
 	if !hasContent(w.withheld) {
 		return n, nil
 	}
 
-	if err := w.begin(); err != nil {
-		return 0, err
-	}
-	if _, err := w.ResponseWriter.Write(w.withheld); err != nil {
+	if err := w.beginBody(); err != nil {
 		return 0, err
 	}
 	rest, err := w.ResponseWriter.Write(p[n:])
 	return n + rest, err
+}
+
+// beginBody is begin for a write or a flush. It passes on what has been withheld.
+func (w *writer) beginBody() error {
+	if err := w.begin(); err != nil {
+		return err
+	}
+
+	if w.flushes { // without it, HTTP/1 may choose a reply without trailers
+		w.flushes = false
+		_ = http.NewResponseController(w.ResponseWriter).Flush() // the next write reports a failure
+	}
+	if len(w.withheld) == 0 {
+		return nil
+	}
+
+	_, err := w.ResponseWriter.Write(w.withheld)
+	w.withheld = nil
+	return err
 }
 
 // hasContent looks at the beginning of a compressed body. Of other encodings than gzip, it knows only the size.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/forward"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func gzipped(w http.ResponseWriter) *gzip.Writer {
@@ -149,6 +150,85 @@ func TestLateBodyPassesOuterCompressor(t *testing.T) {
 		for _, node := range entries {
 			wg.Go(func() { s.expect(node, "/body", "200 done") })
 			wg.Go(func() { s.expect(node, "/status", "504 unknown kith: forward") })
+		}
+	})
+}
+
+// TestIdleSubscriptionOpensLate: the handler has had no event, and so has not flushed before the end of
+// the drain. A browser connects again after an empty stream, but not after a 504.
+func TestIdleSubscriptionOpensLate(t *testing.T) {
+	subscribe := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		<-r.Context().Done()
+
+		if r.URL.Path != "/plain" {
+			z := gzipped(w)
+			defer z.Close()
+			z.Flush()
+		}
+		if r.URL.Path != "/silent" {
+			w.(http.Flusher).Flush()
+		}
+	}
+
+	const opens, fails = "200 ", "504 unknown"
+	for name, c := range map[string]struct {
+		isEndless func(*http.Request) bool
+		get, post string
+	}{
+		"default":     {nil, opens, fails},
+		"endless":     {func(*http.Request) bool { return true }, opens, opens},
+		"not endless": {func(*http.Request) bool { return false }, fails, fails},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, false, func(t *testing.T, s *site) {
+				s.options = []forward.Option{forward.Endless(c.isEndless)}
+				s.listen(entries...)
+				time.AfterFunc(time.Second, s.serve("alpha", subscribe))
+
+				var wg sync.WaitGroup
+				defer wg.Wait()
+				for _, node := range entries {
+					for _, r := range []struct{ method, path, want string }{
+						{"GET", "/plain", c.get},
+						{"GET", "/gzip", c.get},
+						{"GET", "/silent", fails},
+						{"POST", "/plain", c.post},
+						{"POST", "/gzip", c.post},
+					} {
+						wg.Go(func() {
+							got := describe(s.client.Do(sim.NoError(http.NewRequest(r.method, s.url(node, r.path), nil))))
+							if got, _, _ = strings.Cut(got, " kith:"); got != r.want {
+								t.Errorf("%s %s at %s: got %q, want %q", r.method, r.path, node, got, r.want)
+							}
+						})
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestLateBodyKeepsTrailers: without the flush, HTTP/1 sends a short body with its length, and no trailers.
+func TestLateBodyKeepsTrailers(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.listen(entries...)
+		time.AfterFunc(time.Second, s.serve("alpha", func(w http.ResponseWriter, r *http.Request) {
+			<-r.Context().Done()
+			w.(http.Flusher).Flush()
+			io.WriteString(w, "rows")
+			w.Header().Set(http.TrailerPrefix+"Complete", "no")
+		}))
+
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		for _, node := range entries {
+			wg.Go(func() {
+				reply := sim.NoError(s.client.Get(s.url(node, "/")))
+				if got := describe(reply, nil); got != "200 rows" || reply.Trailer.Get("Complete") != "no" {
+					t.Errorf("%s: got %q with the trailers %v", node, got, reply.Trailer)
+				}
+			})
 		}
 	})
 }

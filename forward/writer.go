@@ -15,8 +15,10 @@ import (
 type writer struct {
 	http.ResponseWriter
 	call     *call
+	isGet    bool     // the method of the request
 	encoding []string // Content-Encoding, as outer middleware has set it
 	withheld []byte   // the beginning of a compressed body; see mayHaveGivenUp
+	flushes  bool     // a flush is withheld
 	late     bool     // the reply began after the server had ended its calls
 	switches bool     // the handler has written the head of an upgrade
 }
@@ -63,7 +65,7 @@ func (w *writer) Write(p []byte) (int, error) {
 		return w.writeCompressed(p)
 	}
 
-	if err := w.begin(); err != nil {
+	if err := w.beginBody(); err != nil {
 		return 0, err
 	}
 	return w.ResponseWriter.Write(p)
@@ -85,9 +87,10 @@ func (w *writer) Flush() { _ = w.FlushError() }
 
 func (w *writer) FlushError() error {
 	if w.mayHaveGivenUp() && !w.opensEventStream() {
+		w.flushes = true
 		return nil
 	}
-	if err := w.begin(); err != nil {
+	if err := w.beginBody(); err != nil {
 		return err
 	}
 	return http.NewResponseController(w.ResponseWriter).Flush()
