@@ -78,19 +78,25 @@ func contentAfterMultipart(r *http.Request) bodyContent {
 		return spent
 	}
 
-	// An empty body may be a wrapper of the client's, unless the request shows that middleware has set it.
+	// A blank body may be a wrapper of the client's, unless the request shows that middleware has set it.
 	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	boundary := parameters["boundary"]
 	_, isFile := r.Body.(multipart.File)
 	isSet := isFile || r.Body == http.NoBody || r.ContentLength == 0 || boundary == ""
 
 	switch start, err := peek(r); {
-	case len(start) == 0 && !isSet && (err == io.EOF || errors.Is(err, http.ErrBodyReadAfterClose)):
+	case len(bytes.TrimSpace(start)) == 0 && !isSet && isEndOfBody(err):
 		return spent
 	case r.Form == nil, boundary != "" && bytes.Contains(start, []byte("--"+boundary)):
 		return parsable
 	}
 	return replaced
+}
+
+// isEndOfBody reports whether err means that a server's body is exhausted or closed.
+func isEndOfBody(err error) bool {
+	const closedHTTP2 = "body closed by handler" // package http does not export this error
+	return err == io.EOF || errors.Is(err, http.ErrBodyReadAfterClose) || err != nil && err.Error() == closedHTTP2
 }
 
 // withCurrentQuery returns r.Form with the parameters that middleware has set in the URL, or removed

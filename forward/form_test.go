@@ -9,16 +9,20 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
+
+	"github.com/kith-go/kith/tests/sim"
+)
+
+// The parts of multipart forms with the boundary XX.
+const (
+	namePart = "--XX\r\nContent-Disposition: form-data; name=name\r\n\r\nann\r\n"
+	filePart = "--XX\r\nContent-Disposition: form-data; name=file; filename=f\r\n\r\ntext\r\n"
+	lastPart = "--XX--\r\n"
 )
 
 func TestFormParsedOutside(t *testing.T) {
-	const (
-		plain, parts = "application/x-www-form-urlencoded", "multipart/form-data; boundary=XX"
-
-		field = "--XX\r\nContent-Disposition: form-data; name=name\r\n\r\nann\r\n"
-		file  = "--XX\r\nContent-Disposition: form-data; name=file; filename=f\r\n\r\ntext\r\n"
-		end   = "--XX--\r\n"
-	)
+	const plain, parts = "application/x-www-form-urlencoded", "multipart/form-data; boundary=XX"
 	padding := strings.Repeat("p", 5<<20) // with it, the form does not fit into a frame
 
 	// What middleware does.
@@ -55,21 +59,21 @@ func TestFormParsedOutside(t *testing.T) {
 			path, kind, body, want string
 		}{
 			{parse, "/fields", plain, "name=ann", "map[name:[ann] q:[1]] map[name:[ann]] <nil>"},
-			{parse, "/fields", parts, field + end, "map[name:[ann] q:[1]] map[name:[ann]] &{map[name:[ann]] map[]}"},
+			{parse, "/fields", parts, namePart + lastPart, "map[name:[ann] q:[1]] map[name:[ann]] &{map[name:[ann]] map[]}"},
 			{parse, "/body", plain, "name=ann", `"" <nil>`},
-			{parse, "/body", parts, field + end, `"" <nil>`},
+			{parse, "/body", parts, namePart + lastPart, `"" <nil>`},
 			{parse, "/body", "application/json", "{}", `"{}" <nil>`},
 			{parse, "/value", plain, "name=ann&p=" + padding, "ann"},
-			{parse, "/file", parts, field + file + end, "[ann] multipart: NextPart: kith: read the body: middleware outside"},
-			{parse, "/body", parts, strings.Replace(field, "ann", padding, 1) + end, `"" kith: read the body`},
+			{parse, "/file", parts, namePart + filePart + lastPart, "[ann] multipart: NextPart: kith: read the body: middleware outside"},
+			{parse, "/body", parts, strings.Replace(namePart, "ann", padding, 1) + lastPart, `"" kith: read the body`},
 			{parse, "/value", plain + "; boundary=XX", "name=ann", "ann"},
-			{parseQuery, "/value", parts, field + end, "ann"},
+			{parseQuery, "/value", parts, namePart + lastPart, "ann"},
 			{spend, "/body", plain, "name=ann", `"" <nil>`},
 			{clean, "/value", plain, "name=ann", "clean"},
 			{redirect, "/fields", plain, "name=ann", "map[name:[checked]] map[name:[ann]]"},
 			{restore, "/value", plain, "name=ann", "ann"},
 			{restore, "/body", plain, "name=ann", `"name=ann" <nil>`},
-			{restore, "/file", parts, field + file + end, "[ann] <nil>"},
+			{restore, "/file", parts, namePart + filePart + lastPart, "[ann] <nil>"},
 		} {
 			for _, name := range entries {
 				w, r := httptest.NewRecorder(), httptest.NewRequest("POST", c.path+"?q=1", strings.NewReader(c.body))
@@ -146,5 +150,70 @@ func TestBodySetOutside(t *testing.T) {
 				return describe(s.client.Post(s.url(node, c.path+"?q=1"), "multipart/form-data; boundary=XX", strings.NewReader(c.body)))
 			})
 		}
+	})
+}
+
+// postParts sends a multipart form, with a pause after each piece.
+func (s *site) postParts(node, path string, pieces ...string) (*http.Response, error) {
+	body, upload := io.Pipe()
+	s.wg.Go(func() {
+		defer upload.Close()
+		for _, piece := range pieces {
+			io.WriteString(upload, piece)
+			time.Sleep(time.Second)
+		}
+	})
+	return s.client.Post(s.url(node, path), "multipart/form-data; boundary=XX", body)
+}
+
+// TestRestOfWrappedFormIsNoBody: middleware has not set a body if it has only wrapped the client's,
+// even if that is closed or has a blank line left.
+func TestRestOfWrappedFormIsNoBody(t *testing.T) {
+	forBothProtocols(t, func(t *testing.T, s *site) {
+		s.outer = func(next http.Handler) http.Handler {
+			return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.PostFormValue("token"); r.URL.Path == "/closed" {
+					r.Body.Close()
+				}
+				next.ServeHTTP(w, r)
+			}), 1<<20)
+		}
+		s.listen(entries...)
+		s.serve("alpha", func(w http.ResponseWriter, r *http.Request) {
+			body, err := io.ReadAll(r.Body)
+			fmt.Fprintf(w, "%s %q %v", r.FormValue("name"), body, err)
+		})
+
+		for form, want := range map[string]string{
+			namePart + lastPart:            `200 ann "" <nil>`,
+			namePart + filePart + lastPart: `200 ann "" kith: read the body: middleware outside`,
+		} {
+			for _, node := range entries {
+				for path, pieces := range map[string][]string{"/closed": {form}, "/open": {form, "\r\n"}} {
+					if got := describe(s.postParts(node, path, pieces...)); !strings.HasPrefix(got, want) {
+						t.Errorf("%s at %s: got %q, want %q", path, node, got, want)
+					}
+				}
+			}
+		}
+	})
+}
+
+// TestUnreadBodySetOutsideKeepsConnection: the client's own body has been read.
+func TestUnreadBodySetOutsideKeepsConnection(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.outer = func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				r.PostFormValue("token")
+				r.Body = io.NopCloser(strings.NewReader(r.PostForm.Encode()))
+				next.ServeHTTP(w, r)
+			})
+		}
+		s.serveAllWays(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.FormValue("name")) })
+
+		s.compare("200 ann, closes: false", func(node string) string {
+			reply := sim.NoError(s.postParts(node, "/", namePart+lastPart))
+			return fmt.Sprint(describe(reply, nil), ", closes: ", reply.Close)
+		})
 	})
 }

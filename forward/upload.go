@@ -143,7 +143,8 @@ func readSafely(body io.Reader, p []byte) (n int, err error) {
 
 // beginReply keeps the upload going. With HTTP/1, package http would otherwise discard a part of it.
 func (u *upload) beginReply() {
-	if x := u.relay; u.request.ProtoMajor == 1 && (u.timedOut.Load() || !u.complete.Load()) {
+	arrived := u.complete.Load() || u.request.Form != nil // a carried form was the client's body
+	if x := u.relay; u.request.ProtoMajor == 1 && (u.timedOut.Load() || !arrived) {
 		_ = http.NewResponseController(x.w).EnableFullDuplex() // without it, the header has that effect
 		x.w.Header().Set("Connection", "close")                // an unread rest must not become the next request
 	}
