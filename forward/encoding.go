@@ -24,6 +24,10 @@ func encodeOpening(id duty.ID, r *http.Request, endless bool) transport.Header {
 	return h
 }
 
+// probeKey marks an opening that only asks whether the duty is served. Release 0.10.0 ignores it, and
+// admits a request.
+const probeKey = "probe"
+
 func decodeOpening(h transport.Header) (id duty.ID, long bool, err error) {
 	count, countErr := strconv.Atoi(cmp.Or(h["count"], "0"))
 	index, indexErr := strconv.Atoi(cmp.Or(h["index"], "0"))

@@ -32,6 +32,13 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	}
 	defer endHop()
 
+	if stream.Header()[probeKey] != "" { // it must not count towards MaxForwarded
+		if !n.serves(id) {
+			return n.refusal(id)
+		}
+		return sendSignal(stream, frameAdmitted)
+	}
+
 	c := n.admit(ctx, id, stream)
 	if c == nil {
 		return n.refusal(id)

@@ -168,7 +168,7 @@ func bareCause(err error) error {
 // hop asks another node to admit the request, and then relays it.
 func (a *attempts) hop(holder string) error {
 	x := &relay{attempts: a}
-	err := x.open(holder)
+	err := x.open(holder, encodeOpening(a.id, a.r, a.endless))
 	a.node.host.Misses.Record(duty.Attempt{ID: a.id, Holder: holder}, err)
 	if err != nil {
 		return err
@@ -179,14 +179,13 @@ func (a *attempts) hop(holder string) error {
 }
 
 // open opens the stream, and waits for the admission.
-func (x *relay) open(holder string) error {
+func (x *relay) open(holder string, header transport.Header) error {
 	ctx, cancel := context.WithCancelCause(x.r.Context())
 	defer cancel(nil)
 	defer x.watchSilence(ctx, cancel, holder, x.wait.deadline).Stop()
 
 	opening := httpstream.WithEnd(ctx)
-	header := transport.WithHeader(encodeOpening(x.id, x.r, x.endless))
-	stream, err := x.node.OpenStream(opening, holder, httpstream.Subject, transport.FailFast(), header)
+	stream, err := x.node.OpenStream(opening, holder, httpstream.Subject, transport.FailFast(), transport.WithHeader(header))
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,9 @@ func (p *prober) Probe(ctx context.Context, id duty.ID) (duty.Cause, bool) {
 	default:
 		x := &relay{attempts: &attempts{node: h.node, id: id, wait: wait{deadline: time.Now().Add(probeWait)}}}
 		x.r = new(http.Request).WithContext(ctx)
-		if err = x.open(holder); err == nil {
+		header := encodeOpening(id, x.r, false)
+		header[probeKey] = "1"
+		if err = x.open(holder, header); err == nil {
 			x.reset()
 		}
 	}

@@ -7,11 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/forward"
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/tests/sim"
@@ -202,5 +204,29 @@ func TestOutageIsNoVacancy(t *testing.T) {
 		if s.request(s.front(s.Node("alpha")), time.Second, time.Minute); s.log.count(vacancyWarning) > 0 {
 			t.Error("there is a warning")
 		}
+	})
+}
+
+// TestProbeTakesNoPlaceOfRequest: a probe follows each takeover. A caller that stays within MaxForwarded
+// must not be refused for it.
+func TestProbeTakesNoPlaceOfRequest(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.options = []forward.Option{forward.MaxForwarded(1)}
+		s.listen("charlie")
+		s.request(s.front(s.Node("charlie")), time.Millisecond, time.Second)
+		vacancy := duty.HostOf(s.Node("charlie").Context()).Vacancies.All()[0]
+		s.serve("alpha", echo("alpha"))
+
+		s.SetSchedulingDelay("charlie", 50*time.Millisecond) // so that the probe takes time
+		var probe sync.WaitGroup
+		defer probe.Wait()
+		probe.Go(func() {
+			if _, vacant := vacancy.Prober.Probe(s.ctx, vacancy.ID); vacant {
+				t.Error("the probe finds no server")
+			}
+		})
+
+		time.Sleep(time.Millisecond)
+		s.expect("charlie", "/", "200 alpha body")
 	})
 }
