@@ -102,8 +102,8 @@ func TestPortOutlastsReadiness(t *testing.T) {
 func TestBalancers(t *testing.T) {
 	long.Costly(t)
 	port, healthPort := fmt.Sprint(ports.Reserve(t)), fmt.Sprint(ports.Reserve(t))
-	local := strings.NewReplacer("10.0.0.", "127.0.0.", "8080", port, "2034", healthPort)
-	haproxy, haproxyAddr := startHAProxy(t, local)
+	local := strings.NewReplacer("10.0.0.", "127.0.0.", "8080", port, "2034", healthPort, "location / {", "location / { client_max_body_size 10m;")
+	haproxy, haproxyAddr := startHAProxy(t, local, "")
 	fronts := map[string]string{"haproxy": haproxyAddr, "nginx": startNginx(t, local)}
 	rejoin := time.Duration(findInt(t, readFile(t, root+"/"+balancersPage), `give the balancer (\d+) s`)) * time.Second
 
@@ -136,7 +136,7 @@ func TestBalancers(t *testing.T) {
 	defer stopOrders()
 	for name, front := range fronts {
 		awaitOK(t, front+"/hello/ann")
-		checkUpload(t, front)
+		checkUpload(t, front, 2_000_000)
 		checkWebSocket(t, front)
 		checkHangUp(t, front, printed)
 		for range 4 {
@@ -171,7 +171,7 @@ func TestBalancers(t *testing.T) {
 	clients.Wait()
 
 	running := replicas[len(machines):]
-	const noneReady = "backend 'ready' has no server available"
+	const noneReady = "'shop' has no server available"
 	before := strings.Count(haproxy.Stderr.String(), noneReady)
 	running[0].Kill() // which also completes its output
 	running[1].Kill()
@@ -188,11 +188,11 @@ func TestBalancers(t *testing.T) {
 	t.Logf("%d orders were sent", sent.Load())
 }
 
-// startHAProxy runs the configuration of the manual, and returns its process and address.
-func startHAProxy(t *testing.T, local *strings.Replacer) (*log, string) {
+// startHAProxy runs the configuration of the manual and more sections, and returns its process and address.
+func startHAProxy(t *testing.T, local *strings.Replacer, more string) (*log, string) {
 	dir, addr := t.TempDir(), ports.Addr(t)
 	config := substitute(t, local.Replace(firstBlock(t, balancersPage, "haproxy", "")), `bind :80`, "bind "+addr)
-	return start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", save(t, dir, "haproxy.cfg", config)), addr
+	return start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", save(t, dir, "haproxy.cfg", config+more)), addr
 }
 
 // startNginx runs the configuration of the manual, and returns its address.
@@ -223,10 +223,9 @@ func postOrder(addr string) error {
 	return nil
 }
 
-// checkUpload posts more than nginx allows by default.
-func checkUpload(t *testing.T, addr string) {
+// checkUpload posts a body of size bytes.
+func checkUpload(t *testing.T, addr string, size int) {
 	t.Helper()
-	const size = 2_000_000
 	client := http.Client{Timeout: wait.Patience}
 	reply, err := client.Post("http://"+addr+"/upload", "text/plain", strings.NewReader(strings.Repeat("x", size)))
 	if err != nil {

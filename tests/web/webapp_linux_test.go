@@ -249,10 +249,10 @@ func (w *webapp) awaitReady(r *webappReplica) {
 	})
 }
 
-// awaitBalancer waits until haproxy's backend "ready" has the replica as UP or DOWN.
+// awaitBalancer waits until haproxy's proxy "shop" has the replica as UP or DOWN.
 func (w *webapp) awaitBalancer(r *webappReplica, want string) {
 	w.t.Helper()
-	change := regexp.MustCompile(`Server ready/` + r.name + ` is (\w+)`)
+	change := regexp.MustCompile(`Server shop/` + r.name + ` is (\w+)`)
 	wait.Until(w.t, "haproxy finds "+r.name+" "+want, func() bool {
 		changes := change.FindAllStringSubmatch(w.haproxy.Stderr.String(), -1)
 		return changes != nil && changes[len(changes)-1][1] == want
