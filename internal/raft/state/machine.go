@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state/keytree"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -34,18 +32,18 @@ type Machine struct {
 
 	copying          sync.Mutex // taken to freeze items, which concurrent readers may do
 	items            keytree.Tree[version]
-	queues           [queueKinds]btree.Map[string, *queue]
+	queues           [queueKinds]sortedMap[string, *queue]
 	waiting          [queueKinds]int // slots that do not hold, except those of shards
 	shardQueues      [queueKinds]int // how many of queues belong to shards
-	sessions         btree.Map[uint64, *session]
-	events           btree.Map[string, uint64] // name to revision
-	eventsByRevision btree.Map[uint64, string]
+	sessions         sortedMap[uint64, *session]
+	events           sortedMap[string, uint64] // name to revision
+	eventsByRevision sortedMap[uint64, string]
 
 	proposers       map[uint64]*proposer // by ID
 	memberProposers map[uint64]*proposer // by member
 
 	nodeSessions   map[uint64][]uint64       // IDs of nodes' own sessions by member, ascending
-	clientSessions btree.Map[string, uint64] // IDs of remote clients' sessions by client
+	clientSessions sortedMap[string, uint64] // IDs of remote clients' sessions by client
 
 	history history
 
@@ -93,12 +91,17 @@ type Answer struct {
 func New() *Machine {
 	limits, _ := withDefaults(nil)
 	return &Machine{
-		cluster:         &statepb.Cluster{},
-		limits:          limits,
-		proposers:       make(map[uint64]*proposer),
-		memberProposers: make(map[uint64]*proposer),
-		nodeSessions:    make(map[uint64][]uint64),
-		history:         history{last: make(map[string]uint64)},
+		cluster:          &statepb.Cluster{},
+		limits:           limits,
+		queues:           [queueKinds]sortedMap[string, *queue]{newSortedMap[string, *queue](), newSortedMap[string, *queue]()},
+		sessions:         newSortedMap[uint64, *session](),
+		events:           newSortedMap[string, uint64](),
+		eventsByRevision: newSortedMap[uint64, string](),
+		clientSessions:   newSortedMap[string, uint64](),
+		proposers:        make(map[uint64]*proposer),
+		memberProposers:  make(map[uint64]*proposer),
+		nodeSessions:     make(map[uint64][]uint64),
+		history:          history{last: make(map[string]uint64)},
 	}
 }
 

@@ -100,7 +100,7 @@ func (p *pair) compare() {
 	queues := 0
 	for _, kind := range []statepb.QueueName_Kind{0, 1} {
 		waiting := 0
-		for _, q := range m.queues[kind].Values() {
+		for _, q := range m.queues[kind].Scan {
 			queues++
 			want := model.queues[slotKey{kind, q.Name, ""}]
 			if want == nil || want.limit() != q.Limit() || want.revision != q.Revision || len(want.slots) != len(q.Slots) {
@@ -159,7 +159,7 @@ func (p *pair) compareSessions(all map[uint64]Session) {
 		found++
 	}
 	if found != len(all) || m.clientSessions.Len()+sum(m.nodeSessions) != found {
-		p.Fatalf("the indexes have %d of %d sessions: %v, %v", found, len(all), m.nodeSessions, m.clientSessions.Keys())
+		p.Fatalf("the indexes have %d of %d sessions: %v, %v", found, len(all), m.nodeSessions, maps.Collect(m.clientSessions.Scan))
 	}
 }
 

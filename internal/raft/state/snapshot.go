@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/tidwall/btree"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kith-go/kith/internal/raft/state/keytree"
@@ -24,10 +23,10 @@ type Snapshot struct {
 	header    statepb.Header
 	cluster   *statepb.Cluster
 	observers []*statepb.Observer
-	sessions  *btree.Map[uint64, *session]
+	sessions  sortedMap[uint64, *session]
 	items     keytree.View[version]
-	queues    [queueKinds]*btree.Map[string, *queue]
-	events    *btree.Map[string, uint64]
+	queues    [queueKinds]sortedMap[string, *queue]
+	events    sortedMap[string, uint64]
 	proposers []proposer // by ID
 	changes   []Change
 }
@@ -39,16 +38,16 @@ func (m *Machine) Snapshot() *Snapshot {
 	s := &Snapshot{
 		cluster:   m.cluster,
 		observers: m.observers,
-		sessions:  m.sessions.Copy(),
+		sessions:  m.sessions.clone(),
 		items:     m.items.Freeze(),
-		events:    m.events.Copy(),
+		events:    m.events.clone(),
 		changes:   m.history.changes,
 	}
 	s.header.Format = format
 	s.header.Index, s.header.Term = m.index, m.term
 	s.header.Revision, s.header.Time, s.header.Compacted = m.revision, m.time, m.history.compacted
 	for kind := range m.queues {
-		s.queues[kind] = m.queues[kind].Copy()
+		s.queues[kind] = m.queues[kind].clone()
 	}
 	for _, p := range m.proposers {
 		shared := *p
