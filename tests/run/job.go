@@ -35,6 +35,7 @@ type runner struct {
 	except  []string      // the directories of packages and modules that "all" leaves out
 	race    bool          // "all" has the race detector throughout, and leaves out the simulations
 	brief   bool          // costly tests are left out, and "all" uses the race detector less
+	rest    bool          // "all" leaves out the tests of packages that a brief run does in the same way
 	hang    time.Duration // the limit of [watch]
 }
 

@@ -2,6 +2,7 @@
 // from the root of the repository.
 //
 //	run quick PACKAGE...     the short tests, which need only Go; reuses earlier results
+//	run safety               the tests that catch the deliberate bugs in safety rules; reuses results
 //	run all [PACKAGE...]     all tests, also of -modules; the short ones with the race detector
 //	run in DIR ARG...        go test with these arguments, in that module
 //	run watch BINARY ARG...  a test binary, until it hangs; for go test -exec
@@ -16,6 +17,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/kith-go/kith/internal/mutation/detection"
 )
 
 func main() {
@@ -23,6 +26,7 @@ func main() {
 	except := flag.String("except", "", `the directories of packages and modules that "all" leaves out, separated by commas`)
 	race := flag.Bool("race", false, `"all" uses the race detector for long tests too, and leaves out the simulations`)
 	brief := flag.Bool("brief", false, `leave out costly tests; "all" uses the race detector only for libraries that import sync`)
+	rest := flag.Bool("rest", false, `"all" leaves out the tests of packages that a brief run does in the same way`)
 	hang := flag.Duration("hang", 10*time.Minute, "abort a package in which no test starts or ends for this long")
 	flag.Parse()
 
@@ -32,6 +36,7 @@ func main() {
 		except:  strings.Split(*except, ","),
 		race:    *race,
 		brief:   *brief,
+		rest:    *rest,
 		hang:    *hang,
 	}
 	if err := r.command(flag.Args()); err != nil {
@@ -41,13 +46,15 @@ func main() {
 }
 
 func (r runner) command(args []string) (err error) {
-	if len(args) == 0 || len(args) < 2 && args[0] != "all" {
+	if len(args) == 0 || len(args) < 2 && args[0] != "all" && args[0] != "safety" {
 		return errors.New(`too few arguments; see "go doc ./tests/run"`)
 	}
 
 	switch args[0] {
 	case "quick":
 		return r.quick(args[1:])
+	case "safety":
+		err = r.safety(detection.All())
 	case "all":
 		err = r.all(args[1:])
 	case "in":

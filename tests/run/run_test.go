@@ -195,7 +195,7 @@ func TestProgressOfRealOutput(t *testing.T) {
 func TestSlowestStartFirst(t *testing.T) {
 	kv, command, cluster := rootModule+"/kv", rootModule+"/cmd/kith", rootModule+"/tests/cluster/api"
 	got := slices.Concat(partition([]string{rootModule, command, kv, cluster}, slowest))
-	if want := []string{cluster, command, rootModule, kv}; !slices.Equal(got, want) {
+	if want := []string{command, cluster, rootModule, kv}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

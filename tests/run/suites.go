@@ -18,15 +18,15 @@ import (
 // leftOutFile lists the tests that the last quick run has skipped.
 const leftOutFile = "bin/left-out.txt"
 
-// packageLimit is generous, for slow machines. [watch] finds a hang much earlier.
+// packageLimit is generous, for slow machines. [watch] finds a hang much earlier, except in cached jobs.
 const packageLimit = "-timeout=40m"
 
 // slowest are the packages that start first, so that none of them runs alone at the end.
 var slowest = []string{
+	"httpapi", "cmd/kith", "gateway/redis", "tests/docs", "tests/e2e", "tests/faults", "tests/impatient",
+	"internal/mutation", "tests/install", "transport/enginetest", "gateway/unixsocket",
 	"tests/cluster/discovery", "tests/cluster/observers", "tests/cluster/api",
-	"tests/cluster/setup", "tests/cluster/operations", "tests/cluster/consensus",
-	"tests/faults", "cmd/kith", "internal/mutation", "tests/install", "tests/e2e", "httpapi",
-	"tests/impatient", "gateway/redis", "tests/docs", "transport/enginetest", "gateway/unixsocket",
+	"tests/cluster/setup", "tests/cluster/operations", "tests/cluster/consensus", "shard", "forward",
 }
 
 // simulations are the packages whose long tests never have the race detector, because they would take
@@ -41,15 +41,14 @@ var simulations = []string{
 // withLibzmq are the packages whose tests need cgo. They share the build of the race detector.
 var withLibzmq = []string{"transport/enginetest", "transport/zmq"}
 
-// quick runs the short tests of the root module, without the race detector. A package has
-// r.hang for all of its tests.
+// quick runs the short tests of the root module, without the race detector.
 func (r runner) quick(patterns []string) error {
 	packages, err := list(patterns)
 	if err != nil {
 		return err
 	}
 
-	left, err := r.run(r.quickJob().with(packages...))
+	left, err := r.run(quickJob().with(packages...))
 
 	var lines []string
 	for _, t := range left {
@@ -67,8 +66,8 @@ func (r runner) quick(patterns []string) error {
 	return errors.Join(err, writeLeftOut(lines))
 }
 
-func (r runner) quickJob() job {
-	return job{cached: true, args: []string{"-short", fmt.Sprint("-timeout=", r.hang), parallel()}}
+func quickJob() job {
+	return job{cached: true, args: []string{"-short", packageLimit, parallel()}}
 }
 
 func writeLeftOut(lines []string) error {
@@ -115,7 +114,15 @@ func (r runner) all(patterns []string) error {
 		split = nil
 	}
 	if len(whole) > 0 {
-		jobs = append(jobs, race.with(whole...))
+		j := race.with(whole...)
+		if r.rest {
+			skip, err := skipRaced(whole)
+			if err != nil {
+				return err
+			}
+			j = j.with(skip)
+		}
+		jobs = append(jobs, j)
 	}
 	for _, module := range r.modules {
 		if !slices.Contains(r.except, module) {
@@ -128,6 +135,14 @@ func (r runner) all(patterns []string) error {
 		return err
 	}
 
+	if r.rest {
+		skip, err := skipCheap(split)
+		if err != nil {
+			return err
+		}
+		plain = plain.with(skip)
+	}
+
 	err = r.shortThenLong(short, plain)
 	for _, j := range jobs {
 		_, failure := r.run(j)
@@ -136,8 +151,8 @@ func (r runner) all(patterns []string) error {
 	return err
 }
 
-// shortThenLong runs the jobs in short without the long tests, and then rest with only those.
-func (r runner) shortThenLong(short []job, rest job) (err error) {
+// shortThenLong runs the jobs in short without the long tests, and then later with only those.
+func (r runner) shortThenLong(short []job, later job) (err error) {
 	var names, packages []string
 	for _, j := range short {
 		j.env = append(slices.Clip(j.env), long.Variable+"=")
@@ -156,7 +171,7 @@ func (r runner) shortThenLong(short []job, rest job) (err error) {
 	}
 
 	packages = slices.Concat(partition(packages, slowest))
-	_, failure := r.run(rest.with(packages...).with("-run=^(" + strings.Join(names, "|") + ")$"))
+	_, failure := r.run(later.with(packages...).with("-run=^(" + strings.Join(names, "|") + ")$"))
 	return errors.Join(err, failure)
 }
 
@@ -168,7 +183,7 @@ func (r runner) shortJobs(race job, packages []string) (jobs []job, err error) {
 			return nil, err
 		}
 		if len(others) > 0 {
-			jobs = append(jobs, r.quickJob().with(others...)) // cached after "make test"
+			jobs = append(jobs, quickJob().with(others...)) // cached after "make test"
 		}
 		race = race.with("-short")
 	}
