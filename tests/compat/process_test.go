@@ -34,19 +34,25 @@ func TestMain(m *testing.M) {
 }
 
 var buildPrograms = sync.OnceValue(func() error {
-	for _, dir := range []string{"cmd/kith", "openstack/cmd/kith-openstack"} {
-		if dir != "cmd/kith" && recordsListedRelease() {
-			continue // not part of that release
-		}
-
-		build := exec.Command("go", "build", "-o", binDir, ".")
-		build.Dir = filepath.Join(*source, dir)
-		if _, err := process.Try(build); err != nil {
-			return fmt.Errorf("build %s: %w", dir, err)
-		}
+	script := buildKith
+	if !recordsListedRelease() { // that release has only kith
+		script += " && " + buildOpenStack
 	}
-	return nil
+
+	build := exec.Command("sh", "-c", script, "sh", binDir)
+	build.Dir = *source
+	_, err := process.Try(build)
+	return err
 })
+
+// These scripts build a command into the directory $1. As a member of a workspace, the root module is
+// not compiled again under the version that openstack requires.
+const (
+	buildKith      = `go build -o "$1" ./cmd/kith`
+	buildOpenStack = `pin=$(go -C openstack list -m -f '{{.Path}}@{{.Version}}' ` + module + `) &&
+		export GOWORK="$1/go.work" && go work init "$PWD" "$PWD/openstack" && go work edit -replace "$pin=$PWD" &&
+		go build -o "$1" ./openstack/cmd/kith-openstack`
+)
 
 // buildCommit builds the command kith of a commit in the git history, under the name program.
 // The flags are those of tests/install, which builds 0.4.0, too, so that both share the build cache.

@@ -18,7 +18,7 @@ import (
 )
 
 // goFromCheckout makes the command go take kith from the directory $CHECKOUT. Package tests/install
-// covers the download.
+// covers the download. In a workspace, a build reuses the packages that the checkout has compiled.
 const goFromCheckout = `
 go() {
 	case "$*" in
@@ -26,8 +26,11 @@ go() {
 		command go "$@"
 		command go mod edit -replace "github.com/kith-go/kith=$CHECKOUT"
 		cp "$CHECKOUT/go.sum" .
+		workspace=$PWD/checkout.work
+		GOWORK=$workspace command go work init . "$CHECKOUT"
 		;;
 	"install github.com/kith-go/kith/"*@latest) command go -C "$CHECKOUT" install "${2%@latest}" ;;
+	build | test) GOWORK=$workspace command go "$@" ;;
 	*) command go "$@" ;;
 	esac
 }
