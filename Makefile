@@ -18,12 +18,12 @@ FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
 # Calls go test, and aborts a package in which no test starts or ends for HANG. BRIEF=1 leaves out
-# what is too costly for CI.
+# what is too costly for CI, and REST=1 what CI has done.
 HANG     ?= 10m
-RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief)
+RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief) $(if $(REST),-rest)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-web test-power compat compat-latest baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-web test-power compat compat-latest compat-earlier compat-api test-safety baseline mixed-nodes mixed-fleets \
 	test-manual test-previous-modules test-previous-root faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -73,8 +73,8 @@ test-all: tools hosts-tools $(if $(BRIEF),,balancers) ## run all tests of all mo
 	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
 
 .PHONY: ci
-ci: ## run all checks of CI
-	.ci/run
+ci: ## run all checks of CI; PARTS=lint selects
+	.ci/run $(PARTS)
 
 # A cluster on several hosts, which are network namespaces of this machine, with random faults.
 # Needs root. Tests SEEDS seeds, starting with SEED, for MINUTES each.
@@ -108,9 +108,9 @@ BETWEEN := 62dfee4 9760a068 e499a810 5443d264 143fa573 16aea67c
 
 # "make compat" without the builds of releases before the latest.
 .PHONY: compat-latest
+EARLIER_TESTS := TestExamplesOfListedRelease|TestOldAndNewNodes|TestNoSecondClusterBesideOldNode
 compat-latest: tools
-	$(RUN) in tests/compat ./... -timeout 30m -skip 'TestExamplesOfListedRelease|TestOldAndNewNodes|TestNoSecondClusterBesideOldNode' \
-		-programs.releases $(LATEST)
+	$(RUN) in tests/compat ./... -timeout 30m -skip '^($(EARLIER_TESTS))$$' -programs.releases $(LATEST)
 
 .PHONY: latest-release
 latest-release:
@@ -121,7 +121,7 @@ latest-release:
 .PHONY: mixed-nodes mixed-fleets
 mixed: mixed-nodes mixed-fleets ## upgrade and downgrade clusters under load; REV=commit
 mixed-nodes mixed-fleets: REV = $(LATEST) $(OLDEST)
-mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' -e2e.previous
+mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' $(if $(REST),-e2e.covered $(LATEST)) -e2e.previous
 mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixedFleet$$' -previous
 mixed-nodes mixed-fleets:
 	status=0; for rev in $(REV); do \
@@ -136,7 +136,17 @@ helm:
 	@command -v helm >/dev/null 2>&1 || [ -x bin/helm/bin/helm ] || .ci/helm || \
 		{ echo "Helm is missing, and micromamba could not install it"; exit 1; }
 
-check: lint test ## lint and test; run it before you commit
+check: test test-safety compat-api lint ## lint, and test the safety rules and the API too; run it before you commit
+
+# The tests that internal/mutation names for the safety rules.
+.PHONY: test-safety
+test-safety:
+	$(RUN) safety
+
+# The part of "make compat" that compares exported names, commands, routes and JSON fields.
+.PHONY: compat-api
+compat-api:
+	$(RUN) in tests/compat . -run '^Test(GoAPI|Commands|HTTPAPI|JSONFields)$$'
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: the seeds
 # that follow those of "make test-all". They repeat exactly, which the first ones check. Two more
@@ -162,14 +172,20 @@ seeds: ## run other seeds; FROM=500 SEEDS=20 SUITES=late
 	@mkdir -p bin
 	$(REPEAT) $(addsuffix :$(FROM)-$$(($(FROM) + $(SEEDS) - 1)),$(SUITES))
 
-# "make -k lint" continues after a failed part. With RACE=-race, vet and staticcheck reuse the
-# packages that "make test-all" has compiled.
+# "make -k lint" continues after a failed part.
 .PHONY: gofmt vet build-staticcheck staticcheck tidy rules
 lint: gofmt vet staticcheck tidy rules ## run gofmt, vet, staticcheck, go mod tidy and the house rules
 
-# Runs the command $(1) with the packages of each module, also after it has failed for one.
-analyze = export CGO_ENABLED= GOFLAGS="$$($(GO) env GOFLAGS) $(if $(RACE),$(RACE) -trimpath=false)"; $(1) -tags=$(LIBZMQ) $(PACKAGES); status=$$?; \
-	for m in $(MODULES) internal/tools; do (cd $$m && $(1) ./...) || status=1; done; exit $$status
+# The packages with files that only a build with cgo or with the race detector has.
+WITH_CGO = $(sort $(dir $(shell grep -rlE '^//go:build.*(cgo|race)' --include='*.go' ./internal ./transport)))
+
+# Runs the command $(1) with the packages of each module, also after it has failed for one. The root
+# module reuses the build of "make test". With RACE=-race, the rest reuses the build of "make test-all".
+analyze = $(1) $(filter-out ./transport/zmq,$(PACKAGES)); status=$$?; \
+	(cd internal/tools && $(1) ./...) || status=1; \
+	export CGO_ENABLED= GOFLAGS="$$($(GO) env GOFLAGS) $(RACE) -trimpath=false"; \
+	$(1) -tags=$(LIBZMQ) $(filter-out $(if $(LIBZMQ),,./transport/zmq/),$(WITH_CGO)) || status=1; \
+	for m in $(MODULES); do (cd $$m && $(1) ./...) || status=1; done; exit $$status
 
 gofmt:
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:"; echo "$$unformatted"; exit 1; fi

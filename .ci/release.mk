@@ -40,7 +40,7 @@ check-pins: compare-pins ## check that the go command installs the nested module
 tags: ## tag all modules of each release; pushes nothing
 	@.ci/tags $(PINNED)
 
-# With "make test-race mixed", this has all that BRIEF=1 leaves out.
+# With "make test-race mixed", this has all that BRIEF=1 leaves out. With REST=1, they have only that.
 .PHONY: test-simulations
 test-simulations: tools ## run all directed tests of clusters in virtual time
 	$(RUN) all ./tests/cluster/... ./tests/faults ./tests/impatient ./shard ./cron
@@ -74,6 +74,11 @@ test-manual: tools hosts-tools balancers ## run the tests that read the manual
 	$(RUN) in . ./tests/docs ./internal/rules ./internal/node/health ./metrics -timeout 60m
 	$(RUN) in . ./gateway/redis ./service -run 'TestAccessLists|TestPrometheus'
 	$(RUN) in bench ./performance
+
+# "make compat" without "make compat-latest".
+.PHONY: compat-earlier
+compat-earlier: tools
+	$(RUN) in tests/compat ./... -timeout 60m -run '^($(EARLIER_TESTS)|TestPrograms)$$' -programs.except $(LATEST)
 
 # Checks that a test catches each deliberate bug.
 .PHONY: mutations

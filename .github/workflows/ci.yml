@@ -5,6 +5,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "23 2 * * *"
 
 permissions:
   contents: read
@@ -15,8 +17,14 @@ defaults:
 
 jobs:
   linux:
+    if: github.event_name != 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, these are all parts of .ci/run.
+        parts: [short, root, compat mixed, modules, seeds race, lint]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     # The tests install Debian's packages, and make network namespaces as root.
     container:
       image: golang:1.26-bookworm
@@ -26,15 +34,44 @@ jobs:
         with:
           fetch-depth: 0 # the tests build the latest release
       - run: git config --system --add safe.directory '*' # the checkout belongs to another user
-      - run: make ci
+      # An entry never changes, so each week begins a new one. It does not grow beyond one build.
+      - id: week
+        run: echo "week=$(date +%G-%V)" >>"$GITHUB_OUTPUT"
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            /go/pkg/mod
+          key: ${{ matrix.parts }}-${{ steps.week.outputs.week }}-${{ hashFiles('**/go.sum', '.ci/flags') }}
+      - run: make ci PARTS='${{ matrix.parts }}'
+
+  fresh-seeds:
+    if: github.event_name == 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        suites: [faults, shards, requests stops forward late, containment operator expect]
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container: golang:1.26-bookworm # tests/repeat patches this release of Go
+    steps:
+      - uses: actions/checkout@v5
+      - run: git config --system --add safe.directory '*'
+      - run: make fresh-seeds SUITES='${{ matrix.suites }}'
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failed seeds of ${{ matrix.suites }}
+          path: bin/_artifacts
 
   short:
+    if: github.event_name != 'schedule'
     strategy:
       fail-fast: false
       matrix:
         os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - run: git config --global core.autocrlf false # tests compare files byte for byte
       - uses: actions/checkout@v5

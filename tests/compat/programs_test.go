@@ -21,6 +21,7 @@ import (
 
 var (
 	programReleases = flag.String("programs.releases", "e499a810 26978875", "the `commits` with which TestPrograms compares")
+	programExcept   = flag.String("programs.except", "", "a `commit` of -programs.releases to leave out")
 	programCommit   = flag.String("programs.commit", "", "the `commit` that TestPrograms checks; default: the source")
 	programTrials   = flag.Int("programs.trials", 1, "run each program at least `n` times, to see how much it varies")
 )
@@ -37,7 +38,9 @@ func TestPrograms(t *testing.T) {
 	checked := buildSuite(t, *programCommit)
 	var releases []suite
 	for commit := range strings.FieldsSeq(*programReleases) {
-		releases = append(releases, buildSuite(t, commit))
+		if commit != *programExcept {
+			releases = append(releases, buildSuite(t, commit))
+		}
 	}
 
 	accepted := acceptedDifferences(t, checked.tests, releases)

@@ -17,6 +17,7 @@ var (
 	length = flag.Duration("e2e.for", 12*time.Second, "how long TestRandomFaults injects faults, for each seed")
 	// previous is a commit whose files and messages are compatible: 0.3.0 or later.
 	previous = flag.String("e2e.previous", "", "the earlier `commit` whose nodes TestMixedVersions runs beside those of this one")
+	covered  = flag.String("e2e.covered", "", "a `commit` with which TestMixedVersions runs only its costly parts")
 
 	rounds = flag.Int("e2e.rounds", 20, "how many leaders `n` TestNoStaleReads pauses")
 )

@@ -36,6 +36,7 @@ func TestMixedVersions(t *testing.T) {
 
 	// The downgrade begins at once, long before the cluster raises its feature level.
 	t.Run("upgrade and downgrade", func(t *testing.T) {
+		skipIfCovered(t)
 		c := startMixed(t, old, old, old)
 		c.takeSnapshots()
 		c.roll(current, c.stopNode)
@@ -76,6 +77,7 @@ func TestMixedVersions(t *testing.T) {
 	})
 
 	t.Run("new nodes join an old leader", func(t *testing.T) {
+		skipIfCovered(t)
 		c := newMixed(t, old, old, old)
 		c.Names = append(c.Names, "delta", "echo")
 		c.startClients()
@@ -96,11 +98,21 @@ func TestMixedVersions(t *testing.T) {
 	})
 
 	t.Run("old node is wiped under a new leader", func(t *testing.T) {
+		skipIfCovered(t)
 		testWiped(t, current, old)
 	})
 	t.Run("new node is wiped under an old leader", func(t *testing.T) {
+		skipIfCovered(t)
 		testWiped(t, old, current)
 	})
+}
+
+// skipIfCovered begins each part that is not costly, and that CI therefore runs with the latest release.
+func skipIfCovered(t *testing.T) {
+	t.Helper()
+	if *previous == *covered {
+		t.Skip("CI runs it with this release")
+	}
 }
 
 // testWiped deletes the state of a node twice. It catches up from the leader's log, and then from

@@ -31,7 +31,8 @@ func withFakeMake(t *testing.T) repository {
 func TestProseRepeatsItsReaders(t *testing.T) {
 	r := withFakeMake(t)
 	first := r.commit("node.go", "code")
-	r.run(0, check, passed)
+	r.run(0, check, passed, "test-manual passed on "+first+" as part of: ci")
+	r.run(1, "grep test-manual bin/calls")
 	r.run(0, check, passed)
 	r.prints(steps, "vulncheck")
 
@@ -47,6 +48,26 @@ func TestProseRepeatsItsReaders(t *testing.T) {
 
 	third := r.commit("docs/monitoring/alerts.yaml", "no prose")
 	r.run(0, check, passed, "seeds-faults passed on "+third, "models passed on "+third)
+}
+
+func TestCheckNeedsCI(t *testing.T) {
+	r := withFakeMake(t)
+	r.write("bin/on-ci", "false")
+	r.run(1, check, "ci FAILED")
+	r.run(0, steps, "test-manual", "test-race REST=1")
+
+	r.write("bin/on-ci", "true")
+	r.run(0, check, passed)
+	r.prints(steps, "ci vulncheck")
+}
+
+func TestCarriedStepsCoverNothing(t *testing.T) {
+	r := withFakeMake(t)
+	r.run(0, check, passed)
+
+	r.commit("node.go", "fix")
+	r.run(0, "export CARRY=test-race; "+check, passed)
+	r.run(0, steps, "test-manual")
 }
 
 func TestPinsRepeatTheInstallation(t *testing.T) {
@@ -83,11 +104,11 @@ func TestCarryOver(t *testing.T) {
 	r.run(0, check, passed)
 
 	second := r.commit("node.go", "fix")
-	r.run(2, "CARRY='compat modles' .ci/release", "cannot carry over modles")
+	r.run(2, "CARRY='ci modles' .ci/release", "cannot carry over modles")
 
 	r.write("bin/on-mutations", "false")
-	r.run(1, "export CARRY='test-* seeds-* models'; "+check, "compat passed on "+second)
-	r.prints(steps, "build-all compat mixed-fleets mixed-nodes mutations vulncheck")
+	r.run(1, "export CARRY='test-* seeds-* models'; "+check, "ci passed on "+second)
+	r.prints(steps, "build-all ci compat-earlier mixed-fleets mixed-nodes REST=1 mutations vulncheck")
 	r.run(2, "CARRY=mutations .ci/release", "cannot carry over mutations")
 
 	t.Log("the decision holds for this code, and for no later fix")
@@ -142,7 +163,7 @@ func TestCheckWithoutNetwork(t *testing.T) {
 
 func TestVariablesDoNotWeakenSteps(t *testing.T) {
 	r := withFakeMake(t)
-	r.write("bin/on-compat", `[ -z "$BRIEF$ARGS$MAKEFLAGS" ]`)
+	r.write("bin/on-ci", `[ -z "$BRIEF$ARGS$MAKEFLAGS" ]`)
 	r.run(0, "BRIEF=1 ARGS=-short MAKEFLAGS='-- MINUTES=1' .ci/release", passed)
 
 	r.fake("go", `echo "$GOFLAGS"`)
