@@ -90,10 +90,9 @@ type Answer struct {
 // New returns an empty machine, before the first entry and without a cluster.
 func New() *Machine {
 	limits, _ := withDefaults(nil)
-	return &Machine{
+	m := &Machine{
 		cluster:          &statepb.Cluster{},
 		limits:           limits,
-		queues:           [queueKinds]sortedMap[string, *queue]{newSortedMap[string, *queue](), newSortedMap[string, *queue]()},
 		sessions:         newSortedMap[uint64, *session](),
 		events:           newSortedMap[string, uint64](),
 		eventsByRevision: newSortedMap[uint64, string](),
@@ -103,6 +102,10 @@ func New() *Machine {
 		nodeSessions:     make(map[uint64][]uint64),
 		history:          history{last: make(map[string]uint64)},
 	}
+	for kind := range m.queues {
+		m.queues[kind] = newSortedMap[string, *queue]()
+	}
+	return m
 }
 
 // Apply applies the committed entry that follows Index. data is empty in Raft's own
