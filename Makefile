@@ -23,7 +23,7 @@ HANG     ?= 10m
 RUN       = $(GO) run ./tests/run -hang $(HANG) $(if $(BRIEF),-brief) $(if $(REST),-rest)
 
 # These targets share one build, which needs no C compiler. The race detector has a second one.
-SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-web test-power compat compat-latest compat-earlier compat-api test-safety baseline mixed-nodes mixed-fleets \
+SHARED := demo test test-all test-simulations test-impatient test-race test-demo test-previous test-newest test-redis test-httpstack test-web test-power compat compat-latest compat-earlier check-api check-safety baseline mixed-nodes mixed-fleets \
 	test-manual test-previous-modules test-previous-root faults-twice faults-once faults-race mutations seeds vet staticcheck rules typecheck
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED): export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w $(shell $(GO) env GOFLAGS)
@@ -136,16 +136,16 @@ helm:
 	@command -v helm >/dev/null 2>&1 || [ -x bin/helm/bin/helm ] || .ci/helm || \
 		{ echo "Helm is missing, and micromamba could not install it"; exit 1; }
 
-check: test test-safety compat-api lint ## lint, and test the safety rules and the API too; run it before you commit
+check: test check-safety check-api lint ## lint, and test the safety rules and the API too; run it before you commit
 
 # The tests that internal/mutation names for the safety rules.
-.PHONY: test-safety
-test-safety:
+.PHONY: check-safety
+check-safety:
 	$(RUN) safety
 
 # The part of "make compat" that compares exported names, commands, routes and JSON fields.
-.PHONY: compat-api
-compat-api:
+.PHONY: check-api
+check-api:
 	$(RUN) in tests/compat . -run '^Test(GoAPI|Commands|HTTPAPI|JSONFields)$$'
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: the seeds

@@ -43,6 +43,7 @@ jobs:
             ~/.cache/go-build
             /go/pkg/mod
           key: ${{ matrix.parts }}-${{ steps.week.outputs.week }}-${{ hashFiles('**/go.sum', '.ci/flags') }}
+      - run: go clean -testcache # builds are reused, results are not
       - run: make ci PARTS='${{ matrix.parts }}'
 
   fresh-seeds:

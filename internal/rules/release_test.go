@@ -41,7 +41,7 @@ func TestProseRepeatsItsTests(t *testing.T) {
 		}
 
 		for _, page := range wordsIn(t, file, `"[./]*(\w[\w./-]*\.md)"`) {
-			if !slices.Contains(wordsIn(t, ".ci/record", `\[(?:test-)?`+path.Base(dir)+`\]=(.*)`), page) {
+			if !slices.Contains(wordsIn(t, ".ci/record", `\[(?:test-)?`+path.Base(dir)+`(?:-earlier)?\]=(.*)`), page) {
 				t.Errorf("%s reads %s: add the test to test-manual, or the page to .ci/record", file, page)
 			}
 		}

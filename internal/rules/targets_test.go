@@ -20,7 +20,7 @@ func wordsIn(t *testing.T, file, pattern string) (words []string) {
 
 	joined := strings.ReplaceAll(string(text), "\\\n", " ")
 	for _, match := range regexp.MustCompile("(?m)"+pattern).FindAllStringSubmatch(joined, -1) {
-		words = append(words, strings.Fields(strings.ReplaceAll(match[1], `"`, " "))...)
+		words = append(words, strings.Fields(strings.NewReplacer(`"`, " ", ";", " ").Replace(match[1]))...)
 	}
 	return words
 }

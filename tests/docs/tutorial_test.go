@@ -30,7 +30,7 @@ go() {
 		GOWORK=$workspace command go work init . "$CHECKOUT"
 		;;
 	"install github.com/kith-go/kith/"*@latest) command go -C "$CHECKOUT" install "${2%@latest}" ;;
-	build | test) GOWORK=$workspace command go "$@" ;;
+	build | test) command go list -deps -test >/dev/null && GOWORK=$workspace command go "$@" ;; # go.mod must suffice
 	*) command go "$@" ;;
 	esac
 }

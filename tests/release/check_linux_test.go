@@ -81,7 +81,7 @@ func TestPinsRepeatTheInstallation(t *testing.T) {
 
 	pin("bbbbbbbbbbbb", "require example.com/library v1.0.0")
 	r.run(0, check, passed, "seeds-faults passed on "+first)
-	r.prints(steps, "test-install vulncheck")
+	r.prints(steps, "compare-pins tidy test-install vulncheck")
 
 	third := pin("cccccccccccc", "require example.com/library v1.1.0")
 	r.run(0, check, passed, "models passed on "+third)
@@ -108,7 +108,7 @@ func TestCarryOver(t *testing.T) {
 
 	r.write("bin/on-mutations", "false")
 	r.run(1, "export CARRY='test-* seeds-* models'; "+check, "ci passed on "+second)
-	r.prints(steps, "build-all ci compat-earlier mixed-fleets mixed-nodes REST=1 mutations vulncheck")
+	r.prints(steps, "build-all ci compare-pins tidy compat-earlier mixed-fleets mixed-nodes REST=1 mutations vulncheck")
 	r.run(2, "CARRY=mutations .ci/release", "cannot carry over mutations")
 
 	t.Log("the decision holds for this code, and for no later fix")

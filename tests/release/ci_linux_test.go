@@ -54,4 +54,7 @@ func TestEachJobCanFailCI(t *testing.T) {
 	for _, step := range []string{"test", "faults-once", "compare-pins", "compat-latest", "staticcheck"} {
 		r.run(1, "FAIL="+step+" .ci/run", "Failures: --- FAIL: make "+step)
 	}
+
+	r.fake("renice", "false")
+	r.run(1, ".ci/run", "has ended before its last step")
 }

@@ -50,6 +50,10 @@ func (r runner) command(args []string) (err error) {
 		return errors.New(`too few arguments; see "go doc ./tests/run"`)
 	}
 
+	if r.brief && r.rest {
+		return errors.New("BRIEF and REST together would leave out all long tests; unset one")
+	}
+
 	switch args[0] {
 	case "quick":
 		return r.quick(args[1:])

@@ -12,7 +12,7 @@ import (
 // The names with which a test does less in a brief run, and also with the flag -short.
 var (
 	lessIfBrief = []string{"Costly", "BriefVariable"}
-	lessIfShort = slices.Concat(lessIfBrief, []string{"long", "need", "rapid", "Short"})
+	lessIfShort = []string{"Costly", "BriefVariable", "long", "need", "rapid", "Short"}
 )
 
 // repeats collects the tests that a brief run has done in the same way. The flag -skip applies to all
