@@ -36,6 +36,16 @@ func TestRoomFor(t *testing.T) {
 	}
 }
 
+// Concurrent readers call RoomFor.
+func TestRoomForLeavesOutcomeAlone(t *testing.T) {
+	f := newFeedWithCopies(t)
+	unchanged := &statepb.Condition{Test: statepb.Condition_PREFIX_UNCHANGED, Name: "seat/", Revision: f.m.Revision()}
+	f.m.RoomFor(iff(conds{unchanged}, []*statepb.Op{opPut("seat/1", "taken")}, nil).GetTxn())
+	if f.m.out.ReadHistory {
+		t.Error("a reader has written to the machine")
+	}
+}
+
 func TestPinOvertakesADeletion(t *testing.T) {
 	f, write := newFeedWithCopies(t), txn(opPut("key", strings.Repeat("v", 1500)))
 	deletions, _ := f.m.RoomFor(write.GetTxn())

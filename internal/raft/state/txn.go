@@ -17,6 +17,9 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int, room *opResults) Result {
 
 	result, ops := Result{}, t.Then
 	for i, c := range t.Conditions {
+		if c.Test == statepb.Condition_PREFIX_UNCHANGED {
+			m.out.ReadHistory = true
+		}
 		if holds, actual := m.evaluate(c); !holds {
 			result.code, ops = statepb.Result_CONDITION_FAILED, t.Otherwise
 			result.failed, result.actual = uint32(i+1), actual
@@ -116,7 +119,7 @@ func (m *Machine) checkOp(op *statepb.Op) *statepb.Result {
 }
 
 // evaluate reports whether a condition holds, and the revision of its key or of the last change
-// under its prefix, 0 if there is none.
+// under its prefix, 0 if there is none. Concurrent readers call it.
 func (m *Machine) evaluate(c *statepb.Condition) (holds bool, actual uint64) {
 	switch c.Test {
 	case statepb.Condition_SLOT_HOLDS:
@@ -124,7 +127,6 @@ func (m *Machine) evaluate(c *statepb.Condition) (holds bool, actual uint64) {
 		i, ok := q.Find(c.Token)
 		return ok && i < q.Holding() && (c.First == 0 || uint64(i) < c.First), 0
 	case statepb.Condition_PREFIX_UNCHANGED:
-		m.out.ReadHistory = true
 		last := m.history.lastKeyChange(c.Name, c.Revision)
 		return last == 0 && c.Revision >= m.history.compacted, last
 	}
