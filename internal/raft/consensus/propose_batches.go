@@ -142,7 +142,7 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 
 	// One proposal reaches a follower as one append, so its entries share an fsync there, too.
 	entries := []*pb.Entry{{Data: data}}
-	for range l.extraSweeps() {
+	for range l.extraSweeps(len(batches) > 0) {
 		entries = append(entries, &pb.Entry{Data: state.AppendEntryHeader(nil, l.term, now, nil)})
 	}
 

@@ -8,6 +8,9 @@ import "time"
 const (
 	// sweepPause is the time for each sweep. It leaves most of the Raft loop to other work.
 	sweepPause = 3 * time.Millisecond
+	// sweepShare is sweepPause for the sweeps that follow commands. The callers wait until those are
+	// applied, too. A sweep takes about 1 ms, so that adds a tenth to the fsync.
+	sweepShare = 10 * time.Millisecond
 	// slowSweepTime is how long the leader adds no sweeps after a condition on a prefix.
 	slowSweepTime = time.Hour
 )
@@ -42,6 +45,10 @@ func (l *leader) isSweepDue() bool {
 
 // extraSweeps returns how many sweeps share the fsync of the next entry. A slow disk has few fsyncs,
 // so each must delete more keys.
-func (l *leader) extraSweeps() int {
-	return max(0, min(int(l.syncs.usual(l.now)/sweepPause), l.sweepRoom()-1))
+func (l *leader) extraSweeps(hasCommands bool) int {
+	each := sweepPause
+	if hasCommands {
+		each = sweepShare
+	}
+	return max(0, min(int(l.syncs.usual(l.now)/each), l.sweepRoom()-1))
 }

@@ -44,20 +44,24 @@ func (e *env) isSwept(name string) (swept bool) {
 	return swept
 }
 
+func (e *env) slowDisks(fsync time.Duration) {
+	for _, n := range e.nodes {
+		n.disk.OnOp(func(op memdisk.Op) error {
+			if op.Kind == memdisk.Sync {
+				time.Sleep(fsync)
+			}
+			return nil
+		})
+	}
+}
+
 func TestSweepOnSlowDisks(t *testing.T) {
 	const fsync = 20 * time.Millisecond
 	for name, writes := range map[string]bool{"idle": false, "writes in a row": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				e, end := startExpiry(t)
-				for _, n := range e.nodes {
-					n.disk.OnOp(func(op memdisk.Op) error {
-						if op.Kind == memdisk.Sync {
-							time.Sleep(fsync)
-						}
-						return nil
-					})
-				}
+				e.slowDisks(fsync)
 				time.Sleep(time.Until(end))
 
 				steps, slow := 0, 0
@@ -84,6 +88,29 @@ func TestSweepOnSlowDisks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A caller waits until all entries of its fsync are applied. That takes no virtual time, so the test
+// counts them.
+func TestFewSweepsFollowAWrite(t *testing.T) {
+	const fsync, perSweep = 40 * time.Millisecond, time.Millisecond
+	bubble.Test(t, func(t *testing.T) {
+		e, end := startExpiry(t)
+		e.slowDisks(fsync)
+		time.Sleep(time.Until(end))
+
+		for !e.isSwept("a") {
+			key := fmt.Sprint(time.Now().UnixNano())
+			e.commit("a", put(key, "value"))
+			e.running("a").View(func(m *state.Machine) {
+				written, _ := m.Get(key)
+				sweeps := m.Revision() - written.Revision // each has one revision
+				if wait := time.Duration(sweeps) * perSweep; wait > fsync/10 {
+					t.Errorf("a write has waited for %d sweeps", sweeps)
+				}
+			})
+		}
+	})
 }
 
 // A program reads, works for a while, and commits unless a key with the prefix has changed. None does.
