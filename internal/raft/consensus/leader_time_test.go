@@ -1,12 +1,16 @@
 package consensus
 
 import (
+	"context"
+	"net"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
@@ -24,6 +28,46 @@ func TestLeaderTimeIsEncoded(t *testing.T) {
 			t.Errorf("got %d, %t, %v; want %d", got, ok, err, want)
 		}
 	}
+}
+
+// A member can get a leader's writes from a snapshot alone, and win the next election.
+func TestSnapshotBringsLeaderTime(t *testing.T) {
+	const leaders, own = 4_000, 3_600_000
+
+	bubble.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		defer there.Close()
+		sender := startMemberWith(t, memdisk.New(), func(_ context.Context, _ *statepb.Member, _ string, purpose link.Purpose) (net.Conn, link.Identity, error) {
+			if purpose == link.Snapshot {
+				return here, link.Identity{}, nil
+			}
+			return nil, link.Identity{}, errNoAnswer
+		})
+		inLoop(t, sender, func() {
+			msg := &pb.Message{Type: pb.MsgSnap.Enum(), From: new(sender.id), To: new(uint64(2)), Term: new(uint64(5))}
+			msg.Snapshot = newSnapshot(100, 5, &pb.ConfState{Voters: []uint64{1, 2, 3}})
+			sender.agreedTime = agreedClock{base: leaders, at: sender.clock()}
+			sender.sendSnapshot(msg)
+		})
+
+		_, header, err := link.NewFrameReader(there, link.Route{Tag: link.TagOf(testCluster), From: 1, To: 2}).Read()
+		if err != nil {
+			t.Fatal(err)
+		}
+		msg, err := decodeMessage(header[8:])
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		receiver := startMember(t, memdisk.New())
+		inLoop(t, receiver, func() {
+			receiver.agreedTime = agreedClock{base: own, at: receiver.clock()}
+			receiver.takeLeaderTime(msg)
+			if got := receiver.agreedTime.now(receiver.clock()); got != leaders {
+				t.Errorf("the estimate is %d ms, want %d", got, leaders)
+			}
+		})
+	})
 }
 
 // Each step is a message of a leader. The member's own estimate begins an hour ahead.
