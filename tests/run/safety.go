@@ -35,7 +35,7 @@ func (r runner) safety(all []detection.Detection) error {
 	}
 	slices.Sort(withLong)
 
-	j := job{cached: true, args: []string{packageLimit, parallel(), "-run=" + strings.Join(patterns, "|")}}
+	j := job{cached: true, args: []string{packageLimit, parallel(1), "-run=" + strings.Join(patterns, "|")}}
 	_, err = r.run(j.with(slices.Concat(partition(slices.Compact(withLong), slowest))...))
 	return err
 }

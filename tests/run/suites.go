@@ -67,7 +67,7 @@ func (r runner) quick(patterns []string) error {
 }
 
 func quickJob() job {
-	return job{cached: true, args: []string{"-short", packageLimit, parallel()}}
+	return job{cached: true, args: []string{"-short", packageLimit, parallel(3)}}
 }
 
 func writeLeftOut(lines []string) error {
@@ -89,7 +89,7 @@ func (r runner) all(patterns []string) error {
 
 	// "make test" builds without cgo. An empty value lets go look for a C compiler. With -trimpath, each
 	// module would compile kith again, under the version that it requires.
-	plain := job{env: []string{"CGO_ENABLED=0"}, args: []string{packageLimit, parallel()}}
+	plain := job{env: []string{"CGO_ENABLED=0"}, args: []string{packageLimit, parallel(1)}}
 	race := job{env: []string{"CGO_ENABLED="}, args: plain.args}.with("-race", "-trimpath=false")
 	probe := exec.Command("go", "list", "-race", "runtime/race")
 	if probe.Env = append(os.Environ(), race.env...); probe.Run() != nil {
@@ -233,7 +233,8 @@ func partition(packages, dirs []string) (named, others []string) {
 	return named, others
 }
 
-// parallel returns the flag for one package more than there are processors: many tests wait.
-func parallel() string { return fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) }
+// parallel returns the flag for that many packages more than there are processors: many tests wait.
+// Long tests with real processes bear less company than short ones.
+func parallel(more int) string { return fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+more) }
 
 func hasLibzmq() bool { return exec.Command("pkg-config", "--exists", "libzmq").Run() == nil }
