@@ -141,7 +141,9 @@ check: test check-safety check-api lint ## lint, and test the safety rules and t
 # The tests that internal/mutation names for the safety rules.
 .PHONY: check-safety
 check-safety:
-	$(RUN) safety
+	@mkdir -p bin
+	$(GO) test -count=1 -vet=off -run '^TestCIRunsSafetyTests$$' ./internal/mutation -safety "$(CURDIR)/bin/safety.txt"
+	$(RUN) listed bin/safety.txt
 
 # The part of "make compat" that compares exported names, commands, routes and JSON fields.
 .PHONY: check-api

@@ -1,4 +1,4 @@
-package mutation_test
+package mutation
 
 import (
 	"context"
@@ -12,10 +12,101 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/mutation/detection"
 	"github.com/kith-go/kith/internal/testutil/long"
 )
+
+// untilCaught lets a random test try seeds until one fails. Go's scheduler decides which do, so
+// there are many. Those after the first failure cost nothing.
+var untilCaught = []string{"-faults.seeds", "40", "-test.failfast"}
+
+// detections lists the tests that must fail with each deliberate bug and pass without it.
+var detections = []struct {
+	bug  Kind
+	pkg  string
+	run  string
+	args []string
+}{
+	{SkipSync, "./tests/cluster/consensus", "^TestPowerLossOnAllNodes$", nil},
+	{ReadLocally, "./tests/cluster/consensus", "^TestNoStaleReadsFromDeposedLeader$", nil},
+	{LeaseRead, "./tests/cluster/consensus", "^TestNoStaleReadsFromDeposedLeader$", nil},
+	{ApplyTwice, "./tests/faults", "^TestRandomFaults$", untilCaught},
+	{AddTwice, "./tests/faults", "^TestRandomFaults$", untilCaught},
+	{ForgetSums, "./internal/raft/state", "^TestRepeatedAddReturnsFirstResult$", nil},
+	{SendWithdrawn, "./tests/faults", "^TestWithdrawnWritesAreNotDone$", nil},
+	{OvertakeOwnWrite, "./internal/raft/consensus", "^TestLeaderKeepsOrderOfEachNode$", nil},
+	{ForgetVote, "./internal/raft/consensus", "^TestOneVotePerTerm$", nil},
+	{VoteBeforeSync, "./internal/raft/consensus", "^TestPromisesFollowSync$", nil},
+	{AcknowledgeBeforeSync, "./internal/raft/consensus", "^TestPromisesFollowSync$", nil},
+	{LeadBeforeSync, "./internal/raft/consensus", "^TestLeadsOnlyInStoredTerm$", nil},
+	{AskBeforeSync, "./internal/raft/consensus", "^TestAsksForVotesWithStoredLog$", nil},
+	{ChangeBeforeSync, "./internal/raft/consensus", "^TestChangeFollowsSync$", nil},
+	{ReuseReadContext, "./internal/raft/consensus", "^TestLateReadIndexAnswer$", nil},
+	{ReadInMinority, "./internal/raft/consensus", "^TestReadWithoutRoundNeedsMajority$", nil},
+	{ReadInAnyTerm, "./internal/raft/consensus", "^TestReadWithoutRoundNeedsSameTerm$", nil},
+	{ReadBeforeFirstEntry, "./internal/raft/consensus", "^TestReadWithoutRoundNeedsFirstEntry$", nil},
+	{TrustFeed, "./internal/raft/consensus", "^TestObserverHaltsAtFork$", nil},
+	{DropChange, "./tests/faults", "^TestRandomFaults$", untilCaught},
+	{StretchBeforeCommit, "./internal/raft/consensus/session", "^TestStretchKeepsPromises$", nil},
+	{ShortenEarly, "./tests/cluster/api", "^TestStretchedHolderStopsFirst$", nil},
+	{RenewInAnyTerm, "./internal/raft/consensus", "^TestRenewalWithoutReadRound$", nil},
+	{StepDownAtOnce, "./tests/cluster/api", "^TestSuddenLoadCostsNothing$", nil},
+	{RenewAlone, "./tests/cluster/api", "^TestSessionEndsAtHolderFirst$", nil},
+	{GrantEarly, "./tests/cluster/api", "^TestSilentNodeKeepsLockUntilTTL$", nil},
+	{RefusalIsCrash, "./tests/cluster/api", "^TestRefusalIsNoCrash$/^firewall$", nil},
+	{ResetIsFIN, "./tests/cluster/api", "^TestRefusalIsNoCrash$/^firewall_that", nil},
+	{TrustProxy, "./tests/cluster/api", "^TestRefusalIsNoCrash$/^proxy$", nil},
+	{NoGoodbye, "./internal/net/link", "^TestSentinelEnds$", nil},
+	{KeepFIN, "./internal/raft/consensus", "^TestCrashDetection$", nil},
+	{KeepOwnTime, "./tests/cluster/api", "^TestTTLIsKeptWhenSurvivorLeads$", nil},
+	{ExpireDeposed, "./internal/raft/state", "^TestTimeCountsOnlyInItsTerm$", nil},
+	{TokenReused, "./tests/faults", "^TestRandomFaults$", untilCaught},
+	{PromoteEarly, "./internal/raft/consensus/planner", "^TestController$", nil},
+	{ReuseID, "./internal/raft/state", "^TestScripts$", nil},
+	{StaleChange, "./internal/raft/state", "^TestScripts$", nil},
+	{CountRemoved, "./internal/raft/consensus/planner", "^TestController$", nil},
+	{DiffAgreed, "./internal/node/peerlist", "^TestOldFileChangesNothing$", nil},
+	{IgnoreRivals, "./tests/cluster/discovery", "^TestRivalsFormOneCluster$", nil},
+	{TrustOneAnswer, "./tests/cluster/setup", "^TestWrongAnswersCostNothing$/^one_answer$", nil},
+	{RemoveMajority, "./tests/cluster/setup", "^TestListWithoutMostVoters$/^corrected$", nil},
+	{ForgetFormerVoters, "./tests/cluster/setup", "^TestSwapLetsNoWrongFileApply$", nil},
+	{WaiterForgotten, "./tests/faults", "^TestRandomFaults$", untilCaught},
+	{ShardTrustPlan, "./tests/faults", "^TestRandomFaultsWithShards$", untilCaught},
+	{ShardOutlivesSession, "./tests/faults", "^TestRandomFaultsWithShards$", untilCaught},
+	{ShardCallRepeated, "./tests/faults", "^TestRandomFaultsWithShards$", untilCaught},
+	{TrustHeartbeats, "./tests/faults", "^TestHalfFailures$/^large_packets_from/^leader", nil},
+	{KeepLeader, "./tests/faults", "^TestVoterCutFromLeaderKeepsItsLocks$", nil},
+	{RenewWithoutApplying, "./tests/faults", "^TestNodeThatAppliesNothingLosesItsLocks$", nil},
+	{RenewWithoutGrant, "./internal/raft/consensus", "^TestRenewalsOfNodeThatIsBehind$", nil},
+	{LagEndsSession, "./tests/faults", "^TestBurstCostsNoLock$/^follower$", nil},
+	{ForgetMoves, "./tests/faults", "^TestLeadershipSettles$", nil},
+	{StuckKeepsVote, "./internal/raft/consensus/planner", "^TestController$", nil},
+	{SlowIsStuck, "./tests/faults", "^TestVotesFollowWork$/^slow_voter$", nil},
+	{PromoteUntested, "./tests/faults", "^TestVotesFollowWork$/^stuck_learner$", nil},
+	{GrowForUnsteady, "./internal/raft/consensus/planner", "^TestController$", nil},
+	{StayImpatient, "./tests/faults", "^TestShortTimeoutsSettleOnNarrowLinks$", nil},
+	{ForgetFailures, "./tests/faults", "^TestProbationOutlastsLeaders$", nil},
+	{LoadIsFault, "./tests/faults", "^TestOverloadLeavesNodesReady$", nil},
+	{RenewWithoutWriting, "./tests/faults", "^TestHalfFailures$/^large_packets_from/^follower", nil},
+	{JournalForgetsRequests, "./tests/faults", "^TestRandomFaultsWithRequests$", untilCaught},
+	{JournalUnfenced, "./shard", "^TestFormerOwnerCannotAppend$", nil},
+	{ForwardRepeated, "./tests/faults", "^TestRandomForwarding$", untilCaught},
+	{ForwardWithoutDuty, "./tests/faults", "^TestRandomForwarding$", untilCaught},
+	{ForwardDeniesRun, "./tests/faults", "^TestRandomForwarding$", untilCaught},
+	{HideStall, "./tests/faults", "^TestStalledLeaderSaysSo$", nil},
+	{WaitForLog, "./tests/cluster/operations", "^TestBlockedLog$", nil},
+	{DialNameOnly, "./tests/cluster/discovery", "^TestRestartsWhileDNSIsDown$", nil},
+	{HideStaleness, "./httpapi", "^TestStaleAgentSaysSo$", nil},
+	{HandlesShareNames, "./tests/cluster/api", "^TestHandlesAreSeparateHolders$", nil},
+	{ClientWithoutDeadline, "./tests/cluster/api", "^TestClientContextsEndFirst$/^paused$", nil},
+	{EndIgnoresHandles, "./tests/cluster/api", "^TestClientContextsEndFirst$/^paused$", nil},
+	{TakeBackWithoutName, "./tests/impatient", "^TestEachMoment$/^client$", nil},
+	{TakeBackOnce, "./tests/impatient", "^TestEachMoment$/^proxy$", nil},
+	{KeepBudgets, "./tests/impatient", "^TestEachMoment$/^HTTP$", nil},
+	{RateLimitTrustsCopy, "./ratelimit", "^TestExactUnderFaults$", nil},
+	{RateLimitTrustsExpired, "./ratelimit", "^TestCutOffNodeRefusesUntilWindowEnds$", nil},
+	{RateLimitKeepsDamaged, "./ratelimit", "^TestNoClientIsRefusedForEver$", nil},
+	{RateLimitKeepsProbe, "./ratelimit", "^TestNoClientIsRefusedForEver$", []string{"-seeds", "10", "-test.failfast"}},
+}
 
 // TestEachBugIsCaught builds the listed tests with the deliberate bugs, and runs each with its bug.
 // The ordinary run shows that they pass without one; here the first test of each package shows that
@@ -27,30 +118,30 @@ func TestEachBugIsCaught(t *testing.T) {
 		t.Fatal(err)
 	}
 	binaries := make(map[string]string)
-	for _, c := range detection.All() {
-		if binaries[c.Package] == "" {
-			binaries[c.Package] = build(t, root, c.Package)
+	for _, c := range detections {
+		if binaries[c.pkg] == "" {
+			binaries[c.pkg] = build(t, root, c.pkg)
 		}
 	}
 
 	sound := make(map[string]bool) // by package
-	for _, c := range detection.All() {
-		t.Run(string(c.Bug), func(t *testing.T) {
-			args := append([]string{"-test.run", c.Run}, c.Args...)
-			dir := filepath.Join(root, c.Package)
-			if !sound[c.Package] {
-				if out, err := execute(t, dir, binaries[c.Package], "", args); err != nil {
-					t.Fatalf("%s does not pass without the bug: %v\n%s", c.Run, err, tail(out))
+	for _, c := range detections {
+		t.Run(string(c.bug), func(t *testing.T) {
+			args := append([]string{"-test.run", c.run}, c.args...)
+			dir := filepath.Join(root, c.pkg)
+			if !sound[c.pkg] {
+				if out, err := execute(t, dir, binaries[c.pkg], "", args); err != nil {
+					t.Fatalf("%s does not pass without the bug: %v\n%s", c.run, err, tail(out))
 				}
-				sound[c.Package] = true
+				sound[c.pkg] = true
 			}
 
 			// A directed test takes seconds. With the bug it may wait forever, which is a failure too.
-			if !slices.Equal(c.Args, detection.UntilCaught()) {
+			if !slices.Equal(c.args, untilCaught) {
 				args = append(args, "-test.timeout=90s")
 			}
-			if err := checkCaught(t, dir, binaries[c.Package], c.Bug, args); err != nil {
-				t.Errorf("%s: %v", c.Run, err)
+			if err := checkCaught(t, dir, binaries[c.pkg], c.bug, args); err != nil {
+				t.Errorf("%s: %v", c.run, err)
 			}
 		})
 	}
@@ -63,7 +154,7 @@ var (
 
 // checkCaught runs a test with the bug, and returns nil if it fails. A slow machine can also cause a
 // time-out, so that counts only if a control run without the bug passes within the same limit.
-func checkCaught(t *testing.T, dir, binary string, bug mutation.Kind, args []string) error {
+func checkCaught(t *testing.T, dir, binary string, bug Kind, args []string) error {
 	t.Helper()
 	out, err := execute(t, dir, binary, bug, args)
 	if err == nil || strings.Contains(out, "flag provided but not defined") {
@@ -90,7 +181,7 @@ func build(t *testing.T, root, pkg string) string {
 	return binary
 }
 
-func execute(t *testing.T, dir, binary string, bug mutation.Kind, args []string) (string, error) {
+func execute(t *testing.T, dir, binary string, bug Kind, args []string) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()

@@ -1,4 +1,4 @@
-package mutation_test
+package mutation
 
 import (
 	"errors"

@@ -71,7 +71,7 @@ func testsByPromise(t *testing.T) map[string][]string {
 // TestMutationsHaveTests: internal/mutation names a test that catches each deliberate bug.
 func TestMutationsHaveTests(t *testing.T) {
 	declared := submatches(t, "../mutation/*.go", `(\w+) +Kind = "`)
-	caught := slices.Compact(submatches(t, "../mutation/detection/detection.go", `(?m)^\t\t\{mutation\.(\w+),`))
+	caught := slices.Compact(submatches(t, "../mutation/caught_test.go", `(?m)^\t\{(?:bug: )?(\w+),`))
 
 	if len(declared) == 0 || !slices.Equal(caught, declared) {
 		t.Errorf("internal/mutation declares\n%v\nand has tests for\n%v", declared, caught)

@@ -2,7 +2,7 @@
 // from the root of the repository.
 //
 //	run quick PACKAGE...     the short tests, which need only Go; reuses earlier results
-//	run safety               the tests that catch the deliberate bugs in safety rules; reuses results
+//	run listed FILE          the tests that a file lists, also long ones; reuses earlier results
 //	run all [PACKAGE...]     all tests, also of -modules; the short ones with the race detector
 //	run in DIR ARG...        go test with these arguments, in that module
 //	run watch BINARY ARG...  a test binary, until it hangs; for go test -exec
@@ -17,8 +17,6 @@ import (
 	"os"
 	"strings"
 	"time"
-
-	"github.com/kith-go/kith/internal/mutation/detection"
 )
 
 func main() {
@@ -46,7 +44,7 @@ func main() {
 }
 
 func (r runner) command(args []string) (err error) {
-	if len(args) == 0 || len(args) < 2 && args[0] != "all" && args[0] != "safety" {
+	if len(args) == 0 || len(args) < 2 && args[0] != "all" {
 		return errors.New(`too few arguments; see "go doc ./tests/run"`)
 	}
 
@@ -57,8 +55,8 @@ func (r runner) command(args []string) (err error) {
 	switch args[0] {
 	case "quick":
 		return r.quick(args[1:])
-	case "safety":
-		err = r.safety(detection.All())
+	case "listed":
+		err = r.listed(args[1])
 	case "all":
 		err = r.all(args[1:])
 	case "in":
