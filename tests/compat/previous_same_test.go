@@ -31,7 +31,7 @@ func selectTests(t *testing.T, release, source string, listed map[string][]strin
 		return keepsFiles(t, filepath.Join(release, dir, "testdata"), filepath.Join(source, home, "testdata"))
 	}
 
-	// A test that names test data may read those of another package.
+	// A test that mentions testdata may read the files of another package.
 	dirs := testedPackages(t, release)
 	keepsAllData := !slices.ContainsFunc(dirs, func(dir string) bool { return !keepsData(dir, dir) })
 
