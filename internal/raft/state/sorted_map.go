@@ -8,7 +8,7 @@ import (
 
 // A sortedMap is a [btree.Map]. The interface hides that type from the compiler, which would compile
 // all its methods again in each package that can reach a Machine, also in programs. That was a fifth
-// of the time to compile kith.
+// of the size of kith's compiled packages.
 type sortedMap[K cmp.Ordered, V any] interface {
 	Len() int
 	Get(key K) (value V, found bool)
