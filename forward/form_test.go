@@ -217,3 +217,43 @@ func TestUnreadBodySetOutsideKeepsConnection(t *testing.T) {
 		})
 	})
 }
+
+// TestPendingReadOfBodySetOutsideSparesConnection: the handler answers during a read of the middleware's
+// body, as httputil.ReverseProxy does if its backend refuses an upload.
+func TestPendingReadOfBodySetOutsideSparesConnection(t *testing.T) {
+	withSite(t, false, func(t *testing.T, s *site) {
+		s.outer = func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/upload" {
+					r.PostFormValue("token")
+					body, converter := io.Pipe()
+					defer body.Close()
+					s.wg.Go(func() {
+						defer converter.Close()
+						converter.Write(make([]byte, 64<<10))
+						time.Sleep(5 * time.Second)
+					})
+					r.Body = body
+				}
+				next.ServeHTTP(w, r)
+			})
+		}
+		s.listen("charlie")
+		s.serve("alpha", func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/upload" {
+				echo("alpha")(w, r)
+				return
+			}
+			s.wg.Go(func() { io.Copy(io.Discard, r.Body) })
+			time.Sleep(time.Second)
+			w.WriteHeader(http.StatusForbidden)
+		})
+
+		form := strings.NewReader(namePart + lastPart)
+		if got := describe(s.client.Post(s.url("charlie", "/upload"), "multipart/form-data; boundary=XX", form)); got != "403 " {
+			t.Errorf("the upload: got %q", got)
+		}
+		time.Sleep(10 * time.Second)
+		s.expect("charlie", "/", "200 alpha body")
+	})
+}

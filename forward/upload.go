@@ -141,9 +141,12 @@ func readSafely(body io.Reader, p []byte) (n int, err error) {
 	return body.Read(p)
 }
 
+// followsForm reports whether the client's own body was a carried form. Middleware has set the one that is copied.
+func (u *upload) followsForm() bool { return u.request.Form != nil }
+
 // beginReply keeps the upload going. With HTTP/1, package http would otherwise discard a part of it.
 func (u *upload) beginReply() {
-	arrived := u.complete.Load() || u.request.Form != nil // a carried form was the client's body
+	arrived := u.complete.Load() || u.followsForm()
 	if x := u.relay; u.request.ProtoMajor == 1 && (u.timedOut.Load() || !arrived) {
 		_ = http.NewResponseController(x.w).EnableFullDuplex() // without it, the header has that effect
 		x.w.Header().Set("Connection", "close")                // an unread rest must not become the next request
@@ -178,7 +181,8 @@ func (u *upload) stop() {
 	}
 }
 
-// interrupt ends the read in progress, and waits for it. It reports false if middleware hides the deadlines.
+// interrupt ends the read in progress, and waits for it. It reports false if middleware hides the deadlines,
+// or if a deadline would hit an idle HTTP/1 connection: that would cancel all its later requests.
 func (u *upload) interrupt() bool {
 	select {
 	case <-u.read:
@@ -187,6 +191,9 @@ func (u *upload) interrupt() bool {
 		if u.complete.Load() {
 			return true
 		}
+	}
+	if u.request.ProtoMajor == 1 && u.followsForm() {
+		return false
 	}
 
 	// After an interrupted chunk, package http resets the connection. A client that reads only
