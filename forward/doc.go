@@ -53,7 +53,7 @@
 //   - To pass a result from outside to the handler, use a header that you always overwrite. Changes
 //     of r.Form may be lost, so call ParseForm or FormValue in the handler, too.
 //   - After a move or a loss has ended its context, a handler that returns without a reply, or with
-//     an empty or compressed 200, gives status 504. Flush does not begin the reply then.
+//     an empty or compressed 200, gives status 504. Flush then begins only an endless event stream.
 //   - A handler's panic does not reach recovery outside.
 //   - A cut reply panics through outer middleware with http.ErrAbortHandler. If a wrapper of the
 //     ResponseWriter lacks Unwrap, kith logs a warning, and a download whose client leaves can panic too.

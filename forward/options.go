@@ -26,8 +26,8 @@ func MaxForwarded(n int) Option { return func(h *Handler) { h.maxForwarded = n }
 // Endless says which requests do not end by themselves, such as WebSockets, subscriptions, long polls
 // and gRPC streams. Their contexts end with [ErrMoved] when an orderly move begins, so that they do not
 // delay it. If the handler then returns without a reply, or with an empty 200, the client gets status
-// 504. So does a compressed 200 below 128 bytes, unless it is gzip. A reply that has begun ends normally.
-// All other requests get time to finish; see [Handler.Serve].
+// 504. So does a compressed 200 below 128 bytes, unless it is gzip. A reply that has begun ends normally,
+// as does an event stream that the handler flushes. All other requests get time to finish; see [Handler.Serve].
 //
 // Without the option, or with a nil function, a request is endless once its handler has hijacked the
 // connection or begun an event stream. The function replaces that rule, so include your WebSockets.

@@ -16,7 +16,8 @@ const maxEmptySize = 128
 
 // mayHaveGivenUp reports whether a move or a loss has ended the context before the reply has begun, and
 // the call can still write. Many handlers then return without a reply, which their router or compressor
-// completes with status 200. So only another status or a body begins the reply. Otherwise run answers 504.
+// completes with status 200. So only another status, a body, or a flush of an endless event stream
+// begins the reply. Otherwise run answers 504.
 func (w *writer) mayHaveGivenUp() bool {
 	c := w.call
 	return !c.begun.Load() && !c.cut.Load() && (c.interrupted.Load() != nil || c.server.calls.Err() != nil)
