@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20270104031417-26978875a96b
+	github.com/kith-go/kith v0.0.0-20270104165948-049392654116
 	google.golang.org/grpc v1.83.2
 )
 
