@@ -39,7 +39,7 @@ import (
 )
 
 // Version is the version of this library.
-const Version = "0.11.0"
+const Version = "0.12.0-dev"
 
 // Node is this process's part of the cluster. Use [Start] to create one. Its methods are safe for
 // concurrent use, and only [Node.Close] and those that take a context block.
