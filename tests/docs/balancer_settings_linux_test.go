@@ -30,18 +30,22 @@ func serveLocally(t *testing.T, h http.Handler) string {
 // oneReplica serves the size of each request's body. It returns the replacements that make it all
 // replicas of a configuration.
 func oneReplica(t *testing.T, health http.Handler) []string {
-	port := serveLocally(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return asAllReplicas(t, health, func(w http.ResponseWriter, r *http.Request) {
 		size, _ := io.Copy(io.Discard, r.Body)
 		fmt.Fprint(w, size)
-	}))
-	const host = "127.0.0.1"
-	return []string{"10.0.0.1", host, "10.0.0.2", host, "10.0.0.3", host, "8080", port, "2034", serveLocally(t, health)}
+	})
 }
 
-func awaitStatus(t *testing.T, addr string, want int) {
+// asAllReplicas is oneReplica for any handler.
+func asAllReplicas(t *testing.T, health http.Handler, h http.HandlerFunc) []string {
+	const host = "127.0.0.1"
+	return []string{"10.0.0.1", host, "10.0.0.2", host, "10.0.0.3", host, "8080", serveLocally(t, h), "2034", serveLocally(t, health)}
+}
+
+func awaitStatus(t *testing.T, site string, want int) {
 	t.Helper()
-	wait.Until(t, fmt.Sprint(addr, " answers ", want), func() bool {
-		reply, err := http.Get("http://" + addr)
+	wait.Until(t, fmt.Sprint(site, " answers ", want), func() bool {
+		reply, err := browser.Get(site)
 		return err == nil && reply.Body.Close() == nil && reply.StatusCode == want
 	})
 }
@@ -57,21 +61,21 @@ func TestHAProxyFallsBackOnlyWithoutMajority(t *testing.T) {
 	loading := func() error { return errors.New("loading") }
 
 	loaded := node.RequireForReady("cache", loading)
-	haproxy, addr := startHAProxy(t, local, "")
-	awaitStatus(t, addr, http.StatusServiceUnavailable)
+	haproxy, site := startHAProxy(t, local, "")
+	awaitStatus(t, site, http.StatusServiceUnavailable)
 
 	// A ready replica also passes the second check, so there is no gap when it loses the majority.
 	before := len(haproxy.Stderr.String())
 	loaded()
-	awaitOK(t, addr)
+	awaitOK(t, site)
 	wait.Until(t, "the fallback is up", func() bool { return strings.Contains(haproxy.Stderr.String()[before:], "shop_fallback/alpha is UP") })
 
 	loaded = node.RequireForReady("cache", loading)
-	awaitStatus(t, addr, http.StatusServiceUnavailable)
+	awaitStatus(t, site, http.StatusServiceUnavailable)
 	cluster.Kill("bravo")
 	cluster.Kill("charlie")
 	loaded() // the survivor cannot become ready
-	awaitOK(t, addr)
+	awaitOK(t, site)
 }
 
 // TestHAProxySparesOtherServices: the servers of later sections have no port for the replicas' checks.
@@ -100,8 +104,8 @@ func TestNginxKeepsLimitForUploads(t *testing.T) {
 		"location / {": "location / {" + limit,
 	} {
 		ready := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-		addr := startNginx(t, strings.NewReplacer(append(oneReplica(t, ready), place, edited)...))
-		awaitOK(t, addr)
-		checkUpload(t, addr, size)
+		site := startNginx(t, strings.NewReplacer(append(oneReplica(t, ready), place, edited)...))
+		awaitOK(t, site)
+		checkUpload(t, site, size)
 	}
 }

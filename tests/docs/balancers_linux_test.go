@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
@@ -75,12 +73,12 @@ func TestPortOutlastsReadiness(t *testing.T) {
 				args = []string{"-health", s.health}
 			}
 			replica, endWait := s.start(t, tt.confined().build(t), args...)
-			awaitOK(t, s.health+"/readyz")
-			awaitOK(t, s.addr+tt.path)
+			awaitOK(t, "http://"+s.health+"/readyz")
+			awaitOK(t, "http://"+s.addr+tt.path)
 
 			terminate(t, replica)
 			wait.Until(t, "the program waits", func() bool { return replica.contains("in the wait") })
-			http.DefaultClient.CloseIdleConnections()
+			browser.CloseIdleConnections()
 			if code, body := get(t, "http://"+s.health+"/readyz", ""); code != http.StatusServiceUnavailable {
 				t.Errorf("/readyz: %d %s", code, body)
 			}
@@ -103,8 +101,8 @@ func TestBalancers(t *testing.T) {
 	long.Costly(t)
 	port, healthPort := fmt.Sprint(ports.Reserve(t)), fmt.Sprint(ports.Reserve(t))
 	local := strings.NewReplacer("10.0.0.", "127.0.0.", "8080", port, "2034", healthPort, "location / {", "location / { client_max_body_size 10m;")
-	haproxy, haproxyAddr := startHAProxy(t, local, "")
-	fronts := map[string]string{"haproxy": haproxyAddr, "nginx": startNginx(t, local)}
+	haproxy, haproxyURL := startHAProxy(t, local, "")
+	fronts := map[string]string{"haproxy": haproxyURL, "nginx": startNginx(t, local)}
 	rejoin := time.Duration(findInt(t, readFile(t, root+"/"+balancersPage), `give the balancer (\d+) s`)) * time.Second
 
 	executable, shared := shopProgram(t).confined().build(t), t.TempDir()
@@ -125,7 +123,7 @@ func TestBalancers(t *testing.T) {
 		return n
 	}
 	for _, m := range machines {
-		awaitOK(t, m.health+"/readyz")
+		awaitOK(t, "http://"+m.health+"/readyz")
 	}
 	time.Sleep(rejoin)
 
@@ -138,7 +136,8 @@ func TestBalancers(t *testing.T) {
 		awaitOK(t, front+"/hello/ann")
 		checkUpload(t, front, 2_000_000)
 		checkWebSocket(t, front)
-		checkHangUp(t, front, printed)
+		checkHangUp(t, browser, front, printed)
+		checkHangUp(t, oldBrowser, front, printed)
 		for range 4 {
 			clients.Go(func() {
 				for tick := time.Tick(20 * time.Millisecond); ordering.Err() == nil; <-tick {
@@ -153,8 +152,8 @@ func TestBalancers(t *testing.T) {
 	}
 
 	for i, m := range machines {
-		for _, addr := range []string{fronts["haproxy"], fronts["nginx"], m.addr} { // the last one delays Shutdown
-			wantLine(t, open(t, addr+"/events", nil).Body, "data: first\n")
+		for _, site := range []string{fronts["haproxy"], fronts["nginx"], "http://" + m.addr} { // the last one delays Shutdown
+			wantLine(t, open(t, site+"/events", nil).Body, "data: first\n")
 		}
 		terminate(t, replicas[i])
 		if code := replicas[i].AwaitExit(t); code != 0 {
@@ -163,7 +162,7 @@ func TestBalancers(t *testing.T) {
 
 		replica, _ := m.start(t, executable)
 		replicas = append(replicas, replica)
-		awaitOK(t, m.health+"/readyz")
+		awaitOK(t, "http://"+m.health+"/readyz")
 		time.Sleep(rejoin)
 	}
 
@@ -177,7 +176,7 @@ func TestBalancers(t *testing.T) {
 	running[1].Kill()
 	wait.Until(t, "haproxy finds no replica ready", func() bool { return strings.Count(haproxy.Stderr.String(), noneReady) > before })
 	// All routes of this program need a leader, so the survivor can only say that it has none.
-	if code, body := get(t, "http://"+haproxyAddr+"/hello/ann", ""); !strings.HasPrefix(body, "kith: forward") {
+	if code, body := get(t, haproxyURL+"/hello/ann", ""); !strings.HasPrefix(body, "kith: forward") {
 		t.Errorf("the reply is not from the survivor: %d %s", code, body)
 	}
 	running[2].Kill()
@@ -188,30 +187,10 @@ func TestBalancers(t *testing.T) {
 	t.Logf("%d orders were sent", sent.Load())
 }
 
-// startHAProxy runs the configuration of the manual and more sections, and returns its process and address.
-func startHAProxy(t *testing.T, local *strings.Replacer, more string) (*log, string) {
-	dir, addr := t.TempDir(), ports.Addr(t)
-	config := substitute(t, local.Replace(firstBlock(t, balancersPage, "haproxy", "")), `bind :80`, "bind "+addr)
-	return start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", save(t, dir, "haproxy.cfg", config+more)), addr
-}
-
-// startNginx runs the configuration of the manual, and returns its address.
-func startNginx(t *testing.T, local *strings.Replacer) string {
-	dir, addr := t.TempDir(), ports.Addr(t)
-	config := substitute(t, local.Replace(firstBlock(t, balancersPage, "nginx", "")), `listen 80`, "listen "+addr)
-	for _, module := range []string{"client_body", "proxy", "fastcgi", "scgi", "uwsgi"} {
-		config += module + "_temp_path temp;\n"
-	}
-
-	config = "daemon off; master_process off; pid pid; events {} http { access_log off;\n" + config + "}"
-	start(t, dir, nil, need.Program(t, "nginx", "nginx"), "-p", dir, "-e", "stderr", "-c", save(t, dir, "nginx.conf", config))
-	return addr
-}
-
 // postOrder sends a request that neither the client nor a balancer may retry.
-func postOrder(addr string) error {
-	order, client := rand.Text(), http.Client{Timeout: wait.Patience}
-	reply, err := client.Post("http://"+addr+"/order", "text/plain", strings.NewReader(order))
+func postOrder(site string) error {
+	order := rand.Text()
+	reply, err := browser.Post(site+"/order", "text/plain", strings.NewReader(order))
 	if err != nil {
 		return err
 	}
@@ -224,49 +203,56 @@ func postOrder(addr string) error {
 }
 
 // checkUpload posts a body of size bytes.
-func checkUpload(t *testing.T, addr string, size int) {
+func checkUpload(t *testing.T, site string, size int) {
 	t.Helper()
-	client := http.Client{Timeout: wait.Patience}
-	reply, err := client.Post("http://"+addr+"/upload", "text/plain", strings.NewReader(strings.Repeat("x", size)))
+	reply, err := browser.Post(site+"/upload", "text/plain", strings.NewReader(strings.Repeat("x", size)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer reply.Body.Close()
 
 	if body, err := io.ReadAll(reply.Body); err != nil || string(body) != fmt.Sprint(size) {
-		t.Errorf("an upload through %s: %s: %q, %v", addr, reply.Status, body, err)
+		t.Errorf("an upload through %s: %s: %q, %v", site, reply.Status, body, err)
 	}
 }
 
 // checkWebSocket upgrades a connection, and sends data both ways.
-func checkWebSocket(t *testing.T, addr string) {
+func checkWebSocket(t *testing.T, site string) {
 	t.Helper()
-	reply := open(t, addr+"/socket", http.Header{
+	reply := open(t, site+"/socket", http.Header{
 		"Connection":        {"Upgrade"},
 		"Upgrade":           {"websocket"},
 		"Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="},
 	})
 	conn, ok := reply.Body.(io.ReadWriter)
 	if !ok {
-		t.Fatalf("%s does not upgrade: %s", addr, reply.Status)
+		t.Fatalf("%s does not upgrade: %s", site, reply.Status)
 	}
 	fmt.Fprint(conn, "ping\n")
 	wantLine(t, conn, "ping\n")
 }
 
 // checkHangUp leaves a request before its reply has begun. printed counts a text in the replicas' output.
-func checkHangUp(t *testing.T, addr string, printed func(string) int) {
+func checkHangUp(t *testing.T, client *http.Client, site string, printed func(string) int) {
 	t.Helper()
 	before := printed("the poll waits")
-	conn, err := net.Dial("tcp", addr)
+	var poll sync.WaitGroup
+	defer poll.Wait()
+	ctx, hangUp := context.WithCancel(t.Context())
+	defer hangUp()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, site+"/poll", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
 
-	fmt.Fprint(conn, "GET /poll HTTP/1.1\r\nHost: shop\r\n\r\n")
+	poll.Go(func() {
+		if reply, err := client.Do(req); err == nil {
+			reply.Body.Close()
+			t.Errorf("%s answers the poll: %s", site, reply.Status)
+		}
+	})
 	wait.Until(t, "the handler runs", func() bool { return printed("the poll waits") > before })
-	conn.Close()
+	hangUp()
 	wait.Until(t, "the handler sees the hang-up", func() bool { return printed("the poll has ended") > before })
 }
 
@@ -275,13 +261,13 @@ func open(t *testing.T, target string, header http.Header) *http.Response {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	t.Cleanup(cancel)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+target, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	maps.Copy(req.Header, header)
 
-	reply, err := http.DefaultClient.Do(req)
+	reply, err := browser.Transport.RoundTrip(req) // with a Timeout, a client hides an upgraded connection
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -296,11 +282,11 @@ func wantLine(t *testing.T, r io.Reader, want string) {
 	}
 }
 
-// awaitOK waits for status 200 from HOST:PORT/PATH.
+// awaitOK waits for status 200 from a URL.
 func awaitOK(t *testing.T, target string) {
 	t.Helper()
 	wait.Until(t, target+" answers", func() bool {
-		reply, err := http.Get("http://" + target)
+		reply, err := browser.Get(target)
 		return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
 	})
 }
