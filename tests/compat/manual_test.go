@@ -1,0 +1,126 @@
+//go:build unix
+
+package compat
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/process"
+	"github.com/kith-go/kith/internal/testutil/wait"
+)
+
+// The programs in testdata/manual-0.11.0 are those of that release's README and deploy guide. Users
+// have copied them, so never edit them.
+
+// TestOldReadmeProgram runs three replicas. Leadership passes on after SIGTERM and after a crash.
+func TestOldReadmeProgram(t *testing.T) {
+	long.Test(t)
+	s := newShell(t)
+	s.env = []string{"KITH_API="}
+	buildMain(t, "manual-0.11.0/readme", *source, "hello")
+
+	names := []string{"alpha", "bravo", "charlie"}
+	for _, name := range names {
+		s.addPeer(name)
+	}
+	replicas := make(map[string]*process.Process)
+	start := func(names ...string) {
+		for _, name := range names {
+			replicas[name] = process.Start(t, s.command(t.Context(), "hello", name))
+		}
+		for _, name := range names {
+			s.await("set", "started", name, "--node", name)
+		}
+		s.await("status", "--node", names[0])
+	}
+	awaitLeader := func() (leader string) {
+		wait.Until(t, "a running replica leads", func() bool {
+			for name, p := range replicas {
+				if p.Running() && p.Stderr.Contains(name+" is the leader") {
+					leader = name
+				}
+			}
+			return leader != ""
+		})
+		return leader
+	}
+
+	start(names...)
+	first := awaitLeader()
+	sendSIGTERM(t, replicas[first])
+	wantCleanExit(t, replicas[first])
+
+	start(first)
+	replicas[awaitLeader()].Kill()
+	awaitLeader()
+}
+
+// TestOldDeployProgram runs a replica from /etc/peers.json, on a host of its own. At a stop it is
+// unready but alive, and its state survives.
+func TestOldDeployProgram(t *testing.T) {
+	long.Test(t)
+	s := newShell(t)
+	need.Program(t, "curl", "curl")
+	buildMain(t, "manual-0.11.0/deploy", *source, "shop")
+
+	// This process keeps the host's namespaces.
+	args := onHost(t, []string{"sh", "-ec", "mount -t tmpfs tmpfs /var/lib; echo booted; exec sleep infinity"})
+	host := process.Start(t, exec.Command(args[0], args[1:]...))
+	host.AwaitLine(t, "booted")
+	command := func(args ...string) *exec.Cmd {
+		cmd := exec.Command("nsenter", append([]string{"--target", fmt.Sprint(host.PID()), "--mount", "--net"}, args...)...)
+		cmd.Env = []string{
+			"PATH=" + binDir + ":/usr/bin:/bin", "HOME=" + s.dir, "STATE_DIRECTORY=/var/lib/shop",
+			"PEERS_PATH=/etc/peers.json", "KITH_KEY_FILE=/etc/shop.key",
+		}
+		return cmd
+	}
+	await := func(want string, args ...string) {
+		t.Helper()
+		poll(t, func() error {
+			out, err := process.Try(command(args...))
+			if err == nil && !strings.Contains(out, want) {
+				err = fmt.Errorf("%s prints %q, want %q", args, out, want)
+			}
+			return err
+		})
+	}
+	probe := func(path, status string) {
+		t.Helper()
+		await(status, "curl", "--silent", "--output", "/dev/null", "--write-out", "%{http_code}", "10.9.0.1:2034"+path)
+	}
+	process.Run(t, command("kith", "keygen", "--output", "/etc/shop.key"))
+	process.Run(t, command("kith", "peers", "add", "alpha", "--ip", "10.9.0.1", "--port", "6000", "--file", "/etc/peers.json"))
+
+	shop := process.Start(t, command(filepath.Join(binDir, "shop")))
+	probe("/readyz", "200")
+	await("", "kith", "set", "motd", "good morning")
+	sendSIGTERM(t, shop)
+	probe("/readyz", "503")
+	probe("/livez", "200")
+	wantCleanExit(t, shop)
+
+	process.Start(t, command(filepath.Join(binDir, "shop")))
+	await("good morning", "kith", "get", "motd")
+}
+
+func sendSIGTERM(t *testing.T, p *process.Process) {
+	t.Helper()
+	if err := p.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantCleanExit(t *testing.T, p *process.Process) {
+	t.Helper()
+	if code := p.AwaitExit(t); code != 0 {
+		t.Errorf("%s exits with code %d after SIGTERM", p, code)
+	}
+}
