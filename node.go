@@ -53,7 +53,7 @@ type Node struct {
 	// network is cfg.Network for all but the checks of DNS, which must notice that it is slow.
 	network *link.Resolving
 
-	duties *duty.Host // for package forward, which finds it in ctx
+	duties *duty.Host // for packages forward, cron and replica, which find it in ctx
 
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip

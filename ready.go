@@ -40,6 +40,7 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 // It fails as Ready does, or with [ErrNotReady], which wraps the errors of the conditions. From the
 // start of [Node.Leave], the error is [ErrClosed].
 func (n *Node) CheckReady(ctx context.Context) error {
+	n.duties.Probed.Store(true)
 	if n.leaving.Load() && n.ctx.Err() == nil {
 		return &outcome.Error{Op: "check readiness", Outcome: NotDone, Err: ErrClosed, Hint: "this node is leaving; ask another one"}
 	}

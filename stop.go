@@ -224,8 +224,8 @@ func (n *Node) drainShards(ctx context.Context) {
 // sessionGrace returns the time that a holder has to stop (S11).
 func (n *Node) sessionGrace() time.Duration { return min(maxSessionGrace, n.cfg.SessionTTL/8) }
 
-// logWork logs the holders and handlers that still work, if there are any.
-func (n *Node) logWork(level slog.Level, message string, holders queue.Holders) {
+// logWork logs the holders and handlers that still work, if there are any. more has further attributes.
+func (n *Node) logWork(level slog.Level, message string, holders queue.Holders, more ...any) {
 	var attrs []any
 	if names := holders.Working(); len(names) > 0 {
 		attrs = append(attrs, "holders", names[:min(len(names), maxLoggedHolders)])
@@ -237,7 +237,7 @@ func (n *Node) logWork(level slog.Level, message string, holders queue.Holders) 
 	}
 
 	if len(attrs) > 0 {
-		n.log.Log(context.Background(), level, message, attrs...)
+		n.log.Log(context.Background(), level, message, append(attrs, more...)...)
 	}
 }
 

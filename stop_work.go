@@ -134,7 +134,8 @@ func (w workDrain) finish(ctx context.Context, due time.Time) {
 	w.node.messages.DrainRequests(ctx) // for the last messages of the holders
 
 	if others := holders.Except(ctx); ctx.Err() != nil || len(others.Working()) > 0 {
-		w.node.logWork(slog.LevelWarn, "leaving before all work has stopped", others)
+		w.node.logWork(slog.LevelWarn, "leaving before all work has stopped", others,
+			"timeout", w.timeout, "remedy", "raise the node's DrainTimeout (kith agent --grace)")
 	}
 }
 

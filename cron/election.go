@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -23,6 +24,10 @@ const (
 //
 // No error ends it: a node that was removed or has lost its state can return as a new member.
 func (s *Schedule) run(scheduling context.Context, j *job) {
+	if host := duty.HostOf(s.node.Context()); host != nil {
+		end := host.Jobs.Add(j.name, s.stopScheduling)
+		defer end()
+	}
 	defer s.problems.clear(j)
 
 	warned := false

@@ -106,6 +106,7 @@ func TestLibraryImports(t *testing.T) {
 		}
 		for _, banned := range []string{"os/signal", "flag", "expvar", "unsafe"} {
 			allowed := banned == "unsafe" && mayBeUnsafe[name] ||
+				banned == "os/signal" && name == "replica" || // Run takes the place of a program's main function
 				banned == "flag" && name == "internal/testutil/long" // reads -run, and defines no flag
 			if slices.Contains(p.Imports, banned) && !allowed {
 				t.Errorf("%s imports %s, which only programs may import", name, banned)

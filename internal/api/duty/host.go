@@ -17,16 +17,21 @@ import (
 // stopPoll is the time between two looks at the work that a stop waits for.
 const stopPoll = 2 * time.Millisecond
 
-// Host is a node, as package forward sees it. Its methods are safe for concurrent use.
+// Host is a node, as packages forward and replica see it. Its methods are safe for concurrent use.
 type Host struct {
 	// The node sets these before its start returns.
 	Replica replica.Replica
 	Log     *slog.Logger
+	Virtual bool // the node runs in virtual time
 
 	// Package forward records these, for the metrics and the health of the node.
 	Requests  Requests
 	Misses    Misses
 	Vacancies Vacancies
+
+	// Package replica uses these for a stop.
+	Jobs   Jobs
+	Probed atomic.Bool // Node.CheckReady has been called
 
 	stopping  context.Context
 	beginStop context.CancelFunc

@@ -1,0 +1,86 @@
+// Package replica starts a node with the work of your program, and stops both in the order that
+// loses no work.
+//
+//	package main
+//
+//	import (
+//		"context"
+//		"fmt"
+//		"log"
+//		"net/http"
+//
+//		"github.com/kith-go/kith/replica"
+//	)
+//
+//	func main() {
+//		var cfg replica.Config       // the node finds /etc/peers.json or $PEERS_SYNC_URL
+//		cfg.API.HealthAddr = ":2034" // /livez, /readyz and /metrics
+//
+//		if err := replica.Run(context.Background(), cfg, run); err != nil {
+//			log.Fatal(err)
+//		}
+//	}
+//
+//	func run(ctx context.Context, r *replica.Replica) error {
+//		// Open your database here, and defer its Close: that runs after the node has left.
+//
+//		r.Go(func(ctx context.Context) error {
+//			return r.Node().Group("service").Lead(ctx, 1, func(ctx context.Context) error {
+//				<-ctx.Done() // do the leader's work here, until ctx ends
+//				return nil
+//			})
+//		})
+//
+//		mux := http.NewServeMux()
+//		mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
+//			fmt.Fprintln(w, "hello from", r.Node().Name())
+//		})
+//		r.Serve(&http.Server{Addr: ":8080", Handler: mux})
+//
+//		return r.Wait()
+//	}
+//
+// The part of the function before [Replica.Wait] is the set-up. It adds three kinds of work:
+//
+//   - [Replica.Go] is for work that lasts as long as the node: Group.Lead, Set.Run of package shard,
+//     and goroutines that handlers rely on.
+//   - [Replica.Accept] is for work from outside that needs the node: a gRPC server, or the consumer
+//     of a queue.
+//   - [Replica.Serve] is for an HTTP server.
+//
+// Register handlers with Node.Handle and schedules with cron.Add in the set-up too. They need no
+// clean-up. Every context that you get from this package is safe to pass on: it ends only when your
+// work can no longer use the node.
+//
+// /readyz passes once Wait has opened the ports and started the work. Until then, "kith status"
+// fails too, so a rolling deploy can wait for either.
+//
+// # The stop
+//
+// SIGTERM, SIGINT, a failure of your work, or the end of the node begins the stop:
+//
+//  1. /readyz fails, the API of the kith command closes, and this node's schedules begin no more
+//     calls. Everything else continues for [Config].Linger, until load balancers have noticed.
+//  2. Servers shut down, and the functions of Accept are told to stop. They and the calls of this
+//     node's schedules get [Config].StopTimeout to finish. Work that is late is logged by name.
+//  3. The node leaves, which ends Lead and Set.Run. Handlers, calls from the schedules of other
+//     nodes, and the clean-up of a leader get the node's DrainTimeout. See kith's Node.Leave.
+//  4. All contexts end. The functions of Go and Accept get another DrainTimeout to return, and at
+//     least a second. Requests that are still running are cut off after a second.
+//  5. Wait returns, and your deferred calls run.
+//
+// An idle replica stops within three seconds after the linger. The longest stop takes
+//
+//	max(Linger + StopTimeout, DrainTimeout + 3 s) + DrainTimeout + 13 s + max(DrainTimeout, 1 s)
+//
+// Shards add their own drain timeout and 4 s. With the defaults that is 35 s, or 49 s with shards.
+// Add the time of your deferred calls, and set systemd's TimeoutStopSec or Kubernetes'
+// terminationGracePeriodSeconds above the sum.
+//
+// A node that loses its majority, or is removed from the peers list, has not ended: it continues
+// when the majority or its entry returns. So its replica keeps running, and /readyz fails meanwhile.
+//
+// # Tests
+//
+// [RunOn] runs the same function on a node of package kithtest, also in virtual time.
+package replica

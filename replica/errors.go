@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+
+	"github.com/kith-go/kith"
+)
+
+// stopErrors are the errors with which work reports that it was stopped.
+var stopErrors = []error{context.Canceled, kith.ErrClosed, kith.ErrSessionEnded, net.ErrClosed, http.ErrServerClosed}
+
+// reportsStop reports whether err only says that a context, a listener, the session or the node has ended.
+func reportsStop(err error) bool {
+	return slices.ContainsFunc(stopErrors, func(target error) bool { return errors.Is(err, target) })
+}
+
+// unlessEnded returns nil if err only reports the end of ctx, and otherwise err.
+func unlessEnded(ctx context.Context, err error) error {
+	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))) {
+		return nil
+	}
+	return err
+}
+
+// join is errors.Join on one line, so that the last line of a log has the first cause too.
+func join(errs ...error) (joined error) {
+	for _, err := range errs {
+		switch {
+		case joined == nil:
+			joined = err
+		case err != nil:
+			joined = fmt.Errorf("%w; %w", joined, err)
+		}
+	}
+	return joined
+}

@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+var errReturnedEarly = errors.New("it has returned before the stop; run work that ends in a goroutine of your own")
+
+// function is a function of Go or Accept.
+type function struct {
+	name string
+	run  func(context.Context) error
+	done chan struct{} // closed when it has returned, and its result is recorded
+}
+
+func newFunction(origin string, run func(context.Context) error) *function {
+	return &function{name: "the function of " + origin, run: run, done: make(chan struct{})}
+}
+
+// start runs the function in a goroutine, which the stop waits for.
+func (f *function) start(r *Replica) {
+	go func() {
+		defer close(f.done)
+
+		err := f.run(r.life)
+		if r.isStopping() && (err == nil || reportsStop(err)) {
+			return
+		}
+		if err == nil {
+			err = errReturnedEarly
+		}
+		r.fail(fmt.Errorf("replica: %s: %w", f.name, err))
+	}()
+}
+
+// await blocks until done is closed or ctx ends, and reports whether done is closed.
+func await(ctx context.Context, done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+		return isClosed(done)
+	}
+}

@@ -1,0 +1,247 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"runtime"
+	"sync"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/api/duty"
+	"github.com/kith-go/kith/internal/logqueue"
+)
+
+// Replica is a running node with the work of its program. [Run] and [RunOn] create it. Its methods
+// are safe for concurrent use, and only Wait blocks.
+//
+// Go, Accept and Serve only add work, which Wait starts. Calling them after Wait, or with nil, fails
+// the replica.
+type Replica struct {
+	cfg  Config
+	node *kith.Node
+	host *duty.Host
+	api  *httpapi.Server // nil with RunOn
+	log  *slog.Logger
+	logs *logqueue.Queue
+
+	// stopping ends when there is a reason to stop, which is its cause.
+	stopping  context.Context
+	beginStop context.CancelCauseFunc
+	// life is the context of the program and its functions.
+	life    context.Context
+	endLife context.CancelFunc
+	// accepting ends when servers and the functions of Accept must take no new work.
+	accepting    context.Context
+	endAccepting context.CancelFunc
+
+	endSetUp    func() bool // separates life from stopping, and reports whether life has not ended
+	reportReady func()      // lets /readyz and the status pass
+	forgetNode  func() bool // stops watching for the end of the node
+
+	stopped chan struct{} // closed when result is set
+	result  error         // of Wait
+
+	mu       sync.Mutex // guards the fields below
+	failures []error
+	waited   bool // Wait was called, so the lists no longer change
+	work     work
+}
+
+// work is what a program has added.
+type work struct {
+	workers, acceptors []*function
+	servers            []*server
+}
+
+func newReplica(ctx context.Context, node *kith.Node, cfg Config) *Replica {
+	r := &Replica{
+		cfg:     cfg,
+		node:    node,
+		host:    duty.HostOf(node.Context()),
+		stopped: make(chan struct{}),
+	}
+	r.log, r.logs = logqueue.Wrap(node.Logger())
+
+	r.stopping, r.beginStop = context.WithCancelCause(ctx)
+	r.life, r.endLife = context.WithCancel(context.WithoutCancel(ctx))
+	r.accepting, r.endAccepting = context.WithCancel(context.Background())
+
+	r.endSetUp = context.AfterFunc(r.stopping, r.endLife)
+	r.reportReady = reportSetUp(node)
+	r.forgetNode = context.AfterFunc(node.Context(), func() { r.beginStop(context.Cause(node.Context())) })
+	return r
+}
+
+// reportSetUp fails /readyz and "kith status" until end is called.
+func reportSetUp(node *kith.Node) (end func()) {
+	removeCondition := node.RequireForReady("replica", func() error { return errors.New("it is starting") })
+	removeProblem := node.AddProblems(func() []string {
+		return []string{"the program has not finished its set-up: it has not called Wait of package replica"}
+	})
+
+	return func() {
+		removeProblem()
+		removeCondition()
+	}
+}
+
+// Node returns the node. The replica makes it leave, so do not call its Leave or Close.
+func (r *Replica) Node() *kith.Node { return r.node }
+
+// Go adds work that lasts as long as the node: Group.Lead, Set.Run of package shard, and goroutines
+// that handlers rely on. The context of fn ends after the node has left.
+//
+// If fn returns before the stop, even with nil, the replica stops and Wait fails. Otherwise a replica
+// that looks healthy would never do this work again. Do work that ends in the set-up, or in a
+// goroutine of your own.
+//
+// During the stop, an error of fn makes Wait fail too, unless it only reports the stop:
+// context.Canceled, kith.ErrClosed, kith.ErrSessionEnded, net.ErrClosed or http.ErrServerClosed.
+func (r *Replica) Go(fn func(ctx context.Context) error) {
+	r.add("Go", fn == nil, func(origin string) {
+		r.work.workers = append(r.work.workers, newFunction(origin, fn))
+	})
+}
+
+// Accept adds work that comes from outside the cluster and needs the node, such as a gRPC server or
+// the consumer of a queue.
+//
+// stop is closed after the linger. fn should then take no new work, finish the work that it has, and
+// return. The node waits [Config].StopTimeout for that before it leaves. ctx ends only after the node
+// has left, so pass it to the work. The result of fn counts as with [Replica.Go].
+func (r *Replica) Accept(fn func(ctx context.Context, stop <-chan struct{}) error) {
+	run := func(ctx context.Context) error { return fn(ctx, r.accepting.Done()) }
+	r.add("Accept", fn == nil, func(origin string) {
+		r.work.acceptors = append(r.work.acceptors, newFunction(origin, run))
+	})
+}
+
+// Serve adds an HTTP server, which listens at s.Addr. It uses TLS if s.TLSConfig has a certificate,
+// or a callback for one. The replica starts s and shuts it down, so do not do that yourself. It
+// also wraps s.BaseContext, so that the contexts of requests end with the stop's last step.
+//
+// A request that never ends delays each stop by [Config].StopTimeout. The streams of package live end
+// by themselves; end others with s.RegisterOnShutdown. As with any http.Server, the stop does not
+// wait for hijacked connections, such as WebSockets.
+func (r *Replica) Serve(s *http.Server) {
+	r.add("Serve", s == nil, func(origin string) {
+		r.work.servers = append(r.work.servers, newServer(origin, s))
+	})
+}
+
+// add calls appendTo under the mutex, unless the program has used the method wrongly. origin is the
+// method with the position of its caller, such as "Go at main.go:12".
+func (r *Replica) add(method string, isNil bool, appendTo func(origin string)) {
+	_, file, line, _ := runtime.Caller(2)
+	origin := fmt.Sprintf("%s at %s:%d", method, filepath.Base(file), line)
+	if isNil {
+		r.fail(fmt.Errorf("replica: %s: the argument is nil", origin))
+		return
+	}
+
+	r.mu.Lock()
+	late := r.waited
+	if !late {
+		appendTo(origin)
+	}
+	r.mu.Unlock()
+
+	if late {
+		r.fail(fmt.Errorf("replica: %s was called after Wait; add all work before Wait", origin))
+	}
+}
+
+// Wait opens the ports, starts the work, and lets /readyz pass. It blocks until the replica has
+// stopped and the node has left. If the stop has begun during the set-up, Wait starts nothing.
+//
+// Wait returns nil after a clean stop. Otherwise its error wraps all failures, the first one first: a
+// port that cannot be opened, a function or server that has ended too early or too late, the end of
+// the node, and the errors of Node.Leave. A second call returns the result of the first.
+func (r *Replica) Wait() error {
+	r.mu.Lock()
+	first := !r.waited
+	r.waited = true
+	r.mu.Unlock()
+
+	if first {
+		r.result = r.runWork()
+		close(r.stopped)
+	}
+	<-r.stopped
+	return r.result
+}
+
+// runWork runs the work until there is a reason to stop, and then stops the replica.
+func (r *Replica) runWork() error {
+	if !r.endSetUp() || !r.listen() {
+		return r.stop(work{}, 0)
+	}
+
+	for _, f := range r.work.workers {
+		f.start(r)
+	}
+	for _, f := range r.work.acceptors {
+		f.start(r)
+	}
+	for _, s := range r.work.servers {
+		s.start(r)
+	}
+	r.reportReady()
+
+	var apiEnded <-chan struct{}
+	if r.api != nil {
+		apiEnded = r.api.Done()
+	}
+	select {
+	case <-r.stopping.Done():
+	case <-apiEnded: // stop gets the cause from Drain or from the node
+		r.beginStop(errors.New("the API has ended"))
+	}
+	return r.stop(r.work, r.linger())
+}
+
+// listen opens the ports of all servers, or none, and reports whether the work can start.
+func (r *Replica) listen() bool {
+	for _, s := range r.work.servers {
+		if r.stopping.Err() == nil {
+			r.fail(s.listen(r))
+		}
+	}
+	if r.stopping.Err() == nil {
+		return true
+	}
+
+	for _, s := range r.work.servers {
+		if s.listener != nil {
+			s.listener.Close()
+		}
+	}
+	return false
+}
+
+// fail records err for Wait and begins the stop, unless err is nil.
+func (r *Replica) fail(err error) {
+	if err == nil {
+		return
+	}
+
+	r.mu.Lock()
+	r.failures = append(r.failures, err)
+	r.mu.Unlock()
+
+	r.beginStop(err)
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

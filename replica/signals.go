@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/kith-go/kith/internal/logqueue"
+)
+
+// signalEcho is how long further signals count as the first one.
+const signalEcho = time.Second
+
+// withSignals returns a child of ctx that the first SIGTERM or SIGINT ends. A second signal kills the
+// process. release ends the handling of signals.
+func withSignals(ctx context.Context, log *slog.Logger) (_ context.Context, release func()) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	released := make(chan struct{})
+	var echoEnd time.Time // zero until the first signal
+
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for {
+			select {
+			case <-released:
+				return
+			case sig := <-signals:
+				if echoEnd.IsZero() {
+					echoEnd = time.Now().Add(signalEcho)
+					cancel(fmt.Errorf("signal: %v", sig))
+				} else if time.Now().After(echoEnd) {
+					signal.Stop(signals)
+					raise(sig, log)
+					return
+				}
+			}
+		}
+	})
+
+	return ctx, func() {
+		close(released)
+		watching.Wait()
+		cancel(nil)
+
+		// After a quick stop, a duplicate must not kill the process on its way out.
+		if echo := time.Until(echoEnd); echo > 0 {
+			time.AfterFunc(echo, func() { signal.Stop(signals) })
+		} else {
+			signal.Stop(signals)
+		}
+	}
+}
+
+// raise sends a signal to this process again, which no longer handles it.
+func raise(sig os.Signal, log *slog.Logger) {
+	log, logs := logqueue.Wrap(log) // the stop may hang because the log does
+	log.Warn("a second signal cuts the stop short", "signal", sig.String())
+	logs.Close()
+
+	self, err := os.FindProcess(os.Getpid())
+	if err == nil && self.Signal(sig) != nil {
+		_ = self.Kill() // Windows can send no other signal
+	}
+}

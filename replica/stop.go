@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// lastReplies is how long requests can still answer after the node has left.
+const lastReplies = time.Second
+
+// isStopping reports whether there is a reason to stop. Work can notice the end of the node before
+// r.stopping does.
+func (r *Replica) isStopping() bool {
+	return r.stopping.Err() != nil || r.node.Context().Err() != nil
+}
+
+// linger returns how long load balancers may still send work after /readyz has begun to fail.
+func (r *Replica) linger() time.Duration {
+	switch {
+	case r.cfg.Linger != nil:
+		return max(*r.cfg.Linger, 0)
+	case len(r.work.servers)+len(r.work.acceptors) > 0 && r.host.Probed.Load():
+		return defaultLinger
+	}
+	return 0
+}
+
+// stop takes the steps that the package's overview lists, and returns all failures. started is the
+// work that is running.
+func (r *Replica) stop(started work, linger time.Duration) error {
+	defer r.logs.Close()
+	r.log.Info("stopping", "cause", context.Cause(r.stopping), "linger", linger)
+
+	r.node.RequireForReady("replica", func() error { return errors.New("it is stopping") })
+	r.host.Jobs.Drain()
+	var draining sync.WaitGroup
+	if r.api != nil {
+		draining.Go(func() { r.fail(r.api.Drain()) })
+	}
+	wakeup.Sleep(r.node.Context(), linger)
+
+	r.finishAccepted(started)
+	draining.Wait()
+
+	r.leave()
+	r.endWork(started)
+
+	r.mu.Lock()
+	failures := slices.Clone(r.failures)
+	r.mu.Unlock()
+
+	if len(failures) == 0 {
+		r.log.Info("stopped")
+	}
+	return join(failures...)
+}
+
+// finishAccepted waits for requests, the functions of Accept, and scheduled calls. Work that is late
+// continues, because Leave gives handlers more time, and ends forwarded streams in order.
+func (r *Replica) finishAccepted(started work) {
+	r.endAccepting()
+	timeout := r.cfg.stopTimeout()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+
+	warn := func(work, remedy string) {
+		if timeout > 0 {
+			r.log.Warn("leaving before work has finished", "work", work, "timeout", timeout, "remedy", remedy)
+		}
+	}
+
+	for _, s := range started.servers {
+		if !await(ctx, s.finished) {
+			warn("requests to "+s.name, "raise Config.StopTimeout, or end streams with the server's RegisterOnShutdown")
+		}
+	}
+	for _, f := range started.acceptors {
+		if !await(ctx, f.done) {
+			warn(f.name, "raise Config.StopTimeout, or return when the channel stop is closed")
+		}
+	}
+	for _, job := range r.host.Jobs.Await(ctx) {
+		warn("the scheduled job "+job, "raise Config.StopTimeout, or have the call repeated with cron.AtLeastOnce")
+	}
+}
+
+// leave makes the node leave. A node that has ended before is a failure.
+func (r *Replica) leave() {
+	r.forgetNode()
+	if cause := context.Cause(r.node.Context()); cause != nil {
+		r.fail(fmt.Errorf("replica: the node has ended: %w", cause))
+	} else {
+		r.fail(r.node.Leave(context.Background()))
+	}
+
+	if r.api != nil {
+		_ = r.api.Close() // Drain has returned the same error
+	}
+}
+
+// endWork ends all that has outlasted the node.
+func (r *Replica) endWork(started work) {
+	r.endLife()
+	timeout := max(r.node.DrainTimeout(), lastReplies)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+
+	replying, cancel := context.WithTimeout(ctx, lastReplies)
+	defer cancel()
+	for _, s := range started.servers {
+		await(replying, s.finished)
+		s.close()
+	}
+
+	for _, f := range slices.Concat(started.workers, started.acceptors) {
+		if !await(ctx, f.done) {
+			r.fail(fmt.Errorf("replica: %s has not returned %v after the end of its context; "+
+				"make it return then, or raise the node's DrainTimeout", f.name, timeout))
+		}
+	}
+}
