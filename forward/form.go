@@ -75,6 +75,9 @@ func contentOf(r *http.Request) bodyContent {
 // contentAfterMultipart distinguishes the client's exhausted body from a restored or replaced one.
 func contentAfterMultipart(r *http.Request) bodyContent {
 	if r.Body == nil || isServersOwn(r.Body) { // at most an epilogue is left
+		if r.ProtoMajor == 1 || len(r.Trailer) > 0 {
+			peek(r) // only at the end of the body does the server read trailers and, with HTTP/1, watch for a hang-up
+		}
 		return spent
 	}
 

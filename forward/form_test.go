@@ -2,6 +2,7 @@ package forward_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -196,6 +197,67 @@ func TestRestOfWrappedFormIsNoBody(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// parseOutside reads a field, as a guard against CSRF does.
+func parseOutside(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.PostFormValue("token")
+		next.ServeHTTP(w, r)
+	})
+}
+
+// chunkedForm returns a request whose body ends a second after its multipart form.
+func (s *site) chunkedForm(ctx context.Context, node string) *http.Request {
+	body, upload := io.Pipe()
+	s.wg.Go(func() {
+		defer upload.Close()
+		io.WriteString(upload, namePart+lastPart)
+		time.Sleep(time.Second)
+	})
+
+	r := sim.NoError(http.NewRequestWithContext(ctx, "POST", s.url(node, "/"), body))
+	r.Header.Set("Content-Type", "multipart/form-data; boundary=XX")
+	return r
+}
+
+func TestHangUpAfterChunkedFormEndsHandler(t *testing.T) {
+	forBothProtocols(t, func(t *testing.T, s *site) {
+		ended := make(chan string, 1)
+		s.outer = parseOutside
+		s.serveAllWays(func(_ http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			select {
+			case <-r.Context().Done():
+				ended <- "by the hang-up"
+			case <-time.After(20 * time.Second):
+				ended <- "by itself"
+			}
+		})
+
+		s.compare("by the hang-up", func(node string) string {
+			ctx, cancel := context.WithTimeout(s.ctx, 3*time.Second)
+			defer cancel()
+			describe(s.client.Do(s.chunkedForm(ctx, node)))
+			return <-ended
+		})
+	})
+}
+
+func TestTrailerAfterChunkedFormArrives(t *testing.T) {
+	forBothProtocols(t, func(t *testing.T, s *site) {
+		s.outer = parseOutside
+		s.serveAllWays(func(w http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			fmt.Fprint(w, r.FormValue("name"), " ", r.Trailer.Get("Digest"))
+		})
+
+		s.compare("200 ann abc", func(node string) string {
+			r := s.chunkedForm(s.ctx, node)
+			r.Trailer = http.Header{"Digest": {"abc"}}
+			return describe(s.client.Do(r))
+		})
 	})
 }
 
