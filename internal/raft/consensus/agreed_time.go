@@ -63,8 +63,11 @@ const minTimeInterval = 10_000
 
 // timeEntryDue reports whether the leader must propose an entry for the sake of agreed time alone:
 // because a key expires, or to record the time, which only the nodes' memory has otherwise. due is
-// when the first key expires. If all nodes restart at once, that key lives longer by an eighth of
-// its remaining time, or by minTimeInterval. Without keys that expire there are no such entries.
-func timeEntryDue(recorded, now, due uint64) bool {
-	return due <= now || now-min(now, recorded) >= max(minTimeInterval, (due-recorded)/8)
+// when the first key expires, and led is how long this leader has led. Without keys that expire there
+// are no such entries.
+//
+// A restart of all nodes loses the time since the last entry. That is at most minTimeInterval, or an
+// eighth of both the key's remaining time and led. So time advances between frequent restarts, too.
+func timeEntryDue(recorded, now, due, led uint64) bool {
+	return due <= now || now-min(now, recorded) >= max(minTimeInterval, min(due-recorded, led)/8)
 }

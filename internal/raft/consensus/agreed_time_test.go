@@ -35,15 +35,18 @@ func TestTimeEntryDue(t *testing.T) {
 	const day = 24 * 3600 * 1000
 	kept, entries := uint64(0), 0
 	for now := uint64(0); now < day; now += 50 {
-		if timeEntryDue(kept, now, day) {
+		if timeEntryDue(kept, now, day, now) {
 			kept = now
 			entries++
 		}
+		if lost := now - kept; lost > max(minTimeInterval, min(now, day-kept)/8) {
+			t.Fatalf("a restart after %d ms would lose %d ms", now, lost)
+		}
 	}
-	if entries == 0 || entries > 100 {
+	if entries == 0 || entries > 120 {
 		t.Errorf("%d entries in a day, for one key that expires after it", entries)
 	}
-	if !timeEntryDue(kept, day, day) {
+	if !timeEntryDue(kept, day, day, day) {
 		t.Error("no entry when the key is due")
 	}
 }

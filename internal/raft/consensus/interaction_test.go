@@ -106,6 +106,8 @@ func (e *env) running(name string) *Replica {
 	return r
 }
 
+func (e *env) member(name string) *member { return e.running(name).role.(*member) }
+
 func (e *env) change(command string, args []string) {
 	switch command {
 	case "start":

@@ -181,3 +181,26 @@ func TestGainInPartitionIsTakenBack(t *testing.T) {
 		t.Errorf("the estimate is %v, and the leader's time is %v", got, leader)
 	}
 }
+
+// An idle leader sends only heartbeats. They must correct an estimate that a late append has left behind.
+func TestHeartbeatsCorrectEstimate(t *testing.T) {
+	const lag = 3 * time.Second
+	bubble.Test(t, func(t *testing.T) {
+		e := newEnv(t)
+		e.change("start", []string{"3"})
+		e.campaign("a")
+		time.Sleep(2 * lag)
+
+		leader, follower := e.member("a"), e.member("b")
+		estimate := func(m *member) (agreed time.Duration) {
+			inPass(t, m, func() { agreed = time.Duration(m.agreedTime.now(m.clock())) * time.Millisecond })
+			return agreed
+		}
+		inPass(t, follower, func() { follower.agreedTime.at += lag })
+		time.Sleep(time.Second)
+
+		if behind := estimate(leader) - estimate(follower); behind.Abs() > lag/100 {
+			t.Errorf("the follower is %v behind the leader", behind)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -29,10 +30,16 @@ func (l *leader) expireSessions() {
 	for _, id := range l.leases.Expire(now - unread) {
 		l.log.Info("session expired", "session", id)
 	}
-	due, any := l.machine.NextExpiry()
-	if len(l.leases.Ending()) > 0 || any && l.inFlight == 0 && timeEntryDue(l.machine.Time(), l.agreedTime.now(now), due) {
+	if len(l.leases.Ending()) > 0 || l.inFlight == 0 && l.needsTimeEntry(now) {
 		l.proposeEntry(nil)
 	}
+}
+
+// needsTimeEntry reports whether a key with a TTL needs an entry that only advances agreed time.
+func (l *leader) needsTimeEntry(clock time.Duration) bool {
+	due, expires := l.machine.NextExpiry()
+	led := (l.tick - l.ledSince) * uint64(timeouts.Tick/time.Millisecond)
+	return expires && timeEntryDue(l.machine.Time(), l.agreedTime.now(clock), due, led)
 }
 
 // renew confirms the renewals that a node has requested, after a read round: only a node that still

@@ -113,6 +113,30 @@ func TestFewSweepsFollowAWrite(t *testing.T) {
 	})
 }
 
+// The queue releases the batches of its oldest entry whenever an entry is applied. If it did not count
+// sweeps, they would release the batches of later writes, and the window would admit too much.
+func TestQueueCountsSweeps(t *testing.T) {
+	const fsync = 20 * time.Millisecond
+	bubble.Test(t, func(t *testing.T) {
+		e, end := startExpiry(t)
+		e.slowDisks(fsync)
+		time.Sleep(time.Until(end))
+
+		m, most := e.member("a"), 0
+		for ; most < 3 && !e.isSwept("a"); time.Sleep(fsync / 4) {
+			var inFlight, counted int
+			inPass(t, m, func() { inFlight, counted = m.leader.inFlight, len(m.leader.queue.entries) })
+			if counted != inFlight {
+				t.Fatalf("the queue counts %d of %d entries in flight", counted, inFlight)
+			}
+			most = max(most, inFlight)
+		}
+		if most < 3 {
+			t.Errorf("at most %d entries were in flight, so no sweeps have shared an fsync", most)
+		}
+	})
+}
+
 // A program reads, works for a while, and commits unless a key with the prefix has changed. None does.
 func TestPrefixConditionHoldsInSweep(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

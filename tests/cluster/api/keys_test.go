@@ -243,24 +243,3 @@ func TestTTLAcrossLeaders(t *testing.T) {
 		}
 	})
 }
-
-// Frequent restarts of all nodes do not delay the expiry of a key for ever.
-func TestTTLAcrossRestarts(t *testing.T) {
-	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		sim.AwaitReady(t, c)
-		const ttl = 10 * time.Minute
-		if _, err := c.Node("alpha").KV().Set(t.Context(), "key", nil, kv.TTL(ttl)); err != nil {
-			t.Fatal(err)
-		}
-		began := time.Now()
-		for time.Since(began) < ttl+4*time.Minute {
-			time.Sleep(2 * time.Minute)
-			c.Kill("alpha")
-			c.Restart("alpha")
-			sim.AwaitReady(t, c)
-		}
-		if sim.KeyExists(t, c.Node("alpha"), "key") {
-			t.Errorf("not expired %v after the write", time.Since(began))
-		}
-	})
-}

@@ -34,9 +34,9 @@ func checkShownTTL(t *testing.T, c *kithtest.Cluster, written kv.Revision, expir
 	}
 }
 
-// The TTL is so long that the leader records no time during the test.
+// The pause is so short that the leader records no time during it.
 func TestTTLCountsDownWithoutWrites(t *testing.T) {
-	const ttl, pause = 24 * time.Hour, 20 * time.Second
+	const ttl, pause = 24 * time.Hour, 8 * time.Second
 	nothing := func(*testing.T, *kithtest.Cluster) {}
 
 	for name, tc := range map[string]struct {

@@ -1,0 +1,70 @@
+package api_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/tests/sim"
+)
+
+// All nodes restart together, and nothing else is written. A run loses at most 10 s, or an eighth of its time.
+func TestTTLAcrossRestarts(t *testing.T) {
+	for _, tt := range []struct {
+		nodes    int
+		ttl, run time.Duration
+		crash    bool
+	}{
+		{1, 10 * time.Minute, 2 * time.Minute, true},
+		{1, 20 * time.Minute, 100 * time.Second, false},
+		{3, 5 * time.Minute, 35 * time.Second, true},
+	} {
+		t.Run(fmt.Sprint(tt.nodes, " nodes, every ", tt.run), func(t *testing.T) {
+			kithtest.Virtual(t, tt.nodes, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
+				sim.NoError(c.Node("alpha").KV().Set(t.Context(), "key", nil, kv.TTL(tt.ttl)))
+				began := time.Now()
+
+				stop := c.Leave
+				if tt.crash {
+					stop = c.Kill
+				}
+				for counted := time.Duration(0); counted <= tt.ttl; counted += tt.run - max(10*time.Second, tt.run/8) {
+					time.Sleep(tt.run)
+					if !sim.KeyExists(t, c.Node("alpha"), "key") {
+						break
+					}
+					for _, name := range kithtest.Names(tt.nodes) {
+						stop(name)
+					}
+					for _, name := range kithtest.Names(tt.nodes) {
+						c.Restart(name)
+					}
+					sim.AwaitReady(t, c)
+				}
+
+				if exists := sim.KeyExists(t, c.Node("alpha"), "key"); exists || time.Since(began) < tt.ttl {
+					t.Errorf("%v after the write, the key exists: %t", time.Since(began), exists)
+				}
+			})
+		})
+	}
+}
+
+func TestIdleClusterWithoutTTLWritesNothing(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		node := c.Node("alpha")
+		sim.NoError(node.KV().Set(t.Context(), "permanent", nil))
+		sim.NoError(node.KV().Set(t.Context(), "expired", nil, kv.TTL(time.Second)))
+		time.Sleep(5 * time.Second)
+
+		before := node.Status().Consensus.Applied
+		time.Sleep(2 * time.Minute)
+		if entries := node.Status().Consensus.Applied - before; entries > 0 {
+			t.Errorf("the log has gained %d entries", entries)
+		}
+	})
+}
