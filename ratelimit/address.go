@@ -2,14 +2,19 @@ package ratelimit
 
 import (
 	"fmt"
+	"iter"
+	"net"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 )
 
+// nat64 is the well-known prefix of RFC 6052. Its addresses end with an IPv4 address.
+var nat64 = netip.MustParsePrefix("64:ff9b::/96")
+
 // ByAddress returns a function for [Limiter.Middleware] that takes the sender's IPv4 address, or its
-// IPv6 /64, as the client.
+// IPv6 /64, as the client. A sender behind NAT64, in 64:ff9b::/96, counts as its IPv4 address.
 //
 // Behind load balancers, pass their networks, or all requests count as the balancers' own:
 //
@@ -17,12 +22,17 @@ import (
 //
 // Only for a request from one of these proxies does it read X-Forwarded-For, to which each proxy must
 // append its sender. The client is the last address there that is not a proxy. If a proxy has added
-// no valid address, the client is that proxy. All senders without an IP address, as on a Unix socket,
-// are one client.
+// no valid address, the client is that proxy. Two proxies need more:
+//
+//   - Google Cloud's load balancer also appends its own public address. Pass that address too.
+//   - Envoy appends its sender only with use_remote_address.
+//
+// The peer of a Unix socket is a proxy if 127.0.0.1 or ::1 is one. Otherwise all senders without an
+// IP address are one client, "".
 //
 // ByAddress panics if a prefix is invalid.
 func ByAddress(proxies ...netip.Prefix) func(*http.Request) string {
-	trusted := slices.Clone(proxies)
+	trusted := trustedProxies(slices.Clone(proxies))
 	for i, p := range trusted {
 		if !p.IsValid() {
 			panic(fmt.Sprintf("ratelimit: ByAddress: proxy %d is not a valid prefix", i+1))
@@ -31,38 +41,72 @@ func ByAddress(proxies ...netip.Prefix) func(*http.Request) string {
 			trusted[i] = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
 		}
 	}
+	return trusted.clientOf
+}
 
-	return func(r *http.Request) string {
-		switch addr := senderOf(r, trusted); {
-		case addr.Is4():
-			return addr.String()
-		case addr.Is6():
-			return netip.PrefixFrom(addr, 64).Masked().String()
+// trustedProxies are the networks whose entries in X-Forwarded-For count.
+type trustedProxies []netip.Prefix
+
+func (t trustedProxies) contains(addr netip.Addr) bool {
+	return slices.ContainsFunc(t, func(p netip.Prefix) bool { return p.Contains(addr) })
+}
+
+func (t trustedProxies) containsLoopback() bool {
+	return t.contains(netip.AddrFrom4([4]byte{127, 0, 0, 1})) || t.contains(netip.IPv6Loopback())
+}
+
+// clientOf follows X-Forwarded-For backwards, for as long as a proxy has written the next entry.
+func (t trustedProxies) clientOf(r *http.Request) string {
+	sender := parseAddr(r.RemoteAddr)
+	if t.contains(sender) || t.containsLoopback() && isFromSocket(r) {
+		for sender = range forwardedFor(r) {
+			if !t.contains(sender) {
+				break
+			}
 		}
-		return ""
+	}
+	return clientAt(sender)
+}
+
+// clientAt returns the client that an address belongs to, or "" for the zero Addr.
+func clientAt(addr netip.Addr) string {
+	switch {
+	case addr.Is4():
+		return addr.String()
+	case nat64.Contains(addr):
+		bytes := addr.As16()
+		return netip.AddrFrom4([4]byte(bytes[12:])).String()
+	case addr.Is6():
+		return netip.PrefixFrom(addr, 64).Masked().String()
+	}
+	return ""
+}
+
+// forwardedFor yields the addresses in X-Forwarded-For, the last one first. It stops at an entry
+// that is not an address.
+func forwardedFor(r *http.Request) iter.Seq[netip.Addr] {
+	return func(yield func(netip.Addr) bool) {
+		for _, line := range slices.Backward(r.Header["X-Forwarded-For"]) {
+			for end := len(line); end >= 0; {
+				comma := strings.LastIndexByte(line[:end], ',')
+				addr := parseAddr(strings.TrimSpace(line[comma+1 : end]))
+				if !addr.IsValid() || !yield(addr) {
+					return
+				}
+				end = comma
+			}
+		}
 	}
 }
 
-// senderOf follows X-Forwarded-For backwards, for as long as a proxy has written the next entry.
-func senderOf(r *http.Request, proxies []netip.Prefix) netip.Addr {
-	sender := parseAddr(r.RemoteAddr)
-	isSender := func(p netip.Prefix) bool { return p.Contains(sender) }
-
-	for _, line := range slices.Backward(r.Header["X-Forwarded-For"]) {
-		for end := len(line); end >= 0; {
-			if !slices.ContainsFunc(proxies, isSender) {
-				return sender
-			}
-
-			comma := strings.LastIndexByte(line[:end], ',')
-			previous := parseAddr(strings.TrimSpace(line[comma+1 : end]))
-			if !previous.IsValid() {
-				return sender
-			}
-			sender, end = previous, comma
-		}
+// isFromSocket reports whether the request's sender is the peer of a Unix socket. It is not if the
+// listener or other middleware has put an IP address into RemoteAddr, as with the PROXY protocol.
+func isFromSocket(r *http.Request) bool {
+	if r.RemoteAddr == "@" { // an unnamed peer on Linux; a forwarded request has no local address
+		return true
 	}
-	return sender
+	_, isUnix := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
+	return isUnix && !parseAddr(r.RemoteAddr).IsValid()
 }
 
 // parseAddr reads an IP address with or without a port. It returns the zero Addr for other text.

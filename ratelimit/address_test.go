@@ -1,6 +1,8 @@
 package ratelimit_test
 
 import (
+	"context"
+	"net"
 	"net/http"
 	"net/netip"
 	"testing"
@@ -42,6 +44,13 @@ func TestByAddress(t *testing.T) {
 		{"10.0.1.1:80", []string{"198.51.100.1,"}, "10.0.1.1"},
 		{"10.0.1.1:80", []string{"198.51.100.1", ""}, "10.0.1.1"},
 		{"10.0.1.1:80", []string{"10.0.1.3, 10.0.1.2"}, "10.0.1.3"},
+
+		// NAT64 changes the client's name, and makes no sender a proxy.
+		{"[64:ff9b::192.0.2.1]:80", nil, "192.0.2.1"},
+		{"10.0.1.1:80", []string{"64:ff9b::c000:202"}, "192.0.2.2"},
+		{"[64:ff9b::10.0.1.1]:80", []string{"192.0.2.1"}, "10.0.1.1"},
+		{"10.0.1.1:80", []string{"192.0.2.1, 64:ff9b::10.0.1.2"}, "10.0.1.2"},
+		{"[64:ff9b::1:c000:201]:80", nil, "64:ff9b::/64"},
 	} {
 		r := &http.Request{RemoteAddr: tc.remote, Header: http.Header{"X-Forwarded-For": tc.forwarded}}
 		if got := clientOf(r); got != tc.want {
@@ -53,4 +62,48 @@ func TestByAddress(t *testing.T) {
 	if got := ratelimit.ByAddress()(r); got != "127.0.0.1" {
 		t.Errorf("without proxies: got %q", got)
 	}
+}
+
+func TestByAddressTrustsNAT64Proxy(t *testing.T) {
+	r := &http.Request{RemoteAddr: "[64:ff9b::10.0.1.1]:80", Header: http.Header{"X-Forwarded-For": {"192.0.2.1"}}}
+	if got := byAddress("64:ff9b::10.0.1.0/120")(r); got != "192.0.2.1" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestByAddressOnSocket(t *testing.T) {
+	socket, port := &net.UnixAddr{Net: "unix", Name: "/run/shop.sock"}, &net.TCPAddr{Port: 80}
+
+	for _, tc := range []struct {
+		proxy                   string
+		local                   net.Addr
+		remote, forwarded, want string
+	}{
+		{"127.0.0.0/8", socket, "@", "192.0.2.1", "192.0.2.1"},
+		{"127.0.0.1/32", socket, "", "192.0.2.1", "192.0.2.1"},
+		{"::1/128", socket, "/run/proxy.sock", "192.0.2.1", "192.0.2.1"},
+		{"::ffff:127.0.0.1/128", nil, "@", "192.0.2.1", "192.0.2.1"},
+		{"127.0.0.1/32", socket, "@", "198.51.100.1, 192.0.2.1, 127.0.0.1", "192.0.2.1"},
+		{"127.0.0.1/32", socket, "@", "192.0.2.1, junk", ""},
+		{"127.0.0.1/32", socket, "@", "", ""},
+
+		{"10.0.0.0/8", socket, "@", "192.0.2.1", ""},
+		{"127.0.0.1/32", socket, "198.51.100.1:80", "192.0.2.1", "198.51.100.1"}, // the PROXY protocol
+		{"127.0.0.1/32", port, "junk", "192.0.2.1", ""},
+		{"127.0.0.1/32", nil, "", "192.0.2.1", ""},
+	} {
+		r := &http.Request{RemoteAddr: tc.remote, Header: http.Header{"X-Forwarded-For": {tc.forwarded}}}
+		r = r.WithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, tc.local))
+		if got := byAddress(tc.proxy)(r); got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
+func byAddress(proxies ...string) func(*http.Request) string {
+	var prefixes []netip.Prefix
+	for _, proxy := range proxies {
+		prefixes = append(prefixes, netip.MustParsePrefix(proxy))
+	}
+	return ratelimit.ByAddress(prefixes...)
 }

@@ -5,7 +5,7 @@
 //	result, err := logins.Allow(ctx, user)
 //	switch {
 //	case err != nil: // the call could not be counted: answer 503
-//	case !result.Allowed: // answer 429, with result.RetryAfter
+//	case !result.Allowed: // call result.SetRetryAfter(w), and answer 429
 //	case passwordMatches(user, password):
 //		err = logins.Reset(ctx, user)
 //	}
@@ -39,8 +39,9 @@
 // # Keys
 //
 // The counts are keys below "ratelimit/". They contain the limiter's name and a hash of the client,
-// so no key, error or log shows a client. The hash has no secret: a reader of the keys can confirm
-// a guess, such as an IPv4 address. A count without a TTL or a number is deleted, and begins again.
+// so no key, error or log shows a client, except the private address of what seems to be a proxy.
+// The hash has no secret: a reader of the keys can confirm a guess, such as an IPv4 address. A count
+// without a TTL or a number is deleted, and begins again.
 //
 // The package uses [kv.Store.Add], and needs the same feature level.
 package ratelimit

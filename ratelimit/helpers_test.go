@@ -157,10 +157,15 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-// warnings returns the lines of the limiters.
-func (b *logBuffer) warnings() (lines []string) {
+// warnings returns the lines about calls that could not be counted.
+func (b *logBuffer) warnings() []string { return b.linesWith("rate limit cannot count calls") }
+
+// proxyWarnings returns the lines about visitors who share a proxy's limit.
+func (b *logBuffer) proxyWarnings() []string { return b.linesWith("counts a proxy as one client") }
+
+func (b *logBuffer) linesWith(text string) (lines []string) {
 	for line := range strings.Lines(b.String()) {
-		if strings.Contains(line, "rate limit cannot count calls") {
+		if strings.Contains(line, text) {
 			lines = append(lines, line)
 		}
 	}

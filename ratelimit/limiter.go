@@ -62,8 +62,8 @@ type Result struct {
 	Allowed bool
 	// Remaining is how much of the limit is left in the window.
 	Remaining int
-	// RetryAfter is how long a refused client must wait; 0 if the call is allowed. For the header
-	// Retry-After, round it up: fmt.Sprint(math.Ceil(result.RetryAfter.Seconds())).
+	// RetryAfter is how long a refused client must wait; 0 if the call is allowed.
+	// [Result.SetRetryAfter] puts it into an HTTP reply.
 	RetryAfter time.Duration
 	// ResetAfter is the time until the window ends.
 	ResetAfter time.Duration
@@ -89,11 +89,13 @@ type Limiter struct {
 	local  localCounts
 	gate   gate
 
-	floodLog, failureLog throttle // separate, so that a flood cannot hide an outage
+	floodLog, failureLog, proxyLog throttle // separate, so that a flood cannot hide an outage
 }
 
 // New returns a limiter. Create it once, and keep it. Limiters with the same name share their
-// counts, on all replicas. The name has 1 to 128 bytes of UTF-8, and appears in keys, errors and logs.
+// counts, on all replicas, so one name must mean one Limit: two limits for a client, such as one for
+// a second and one for a day, need two names. The name has 1 to 128 bytes of UTF-8, and appears in
+// keys, errors and logs.
 //
 // New does not block, and the node need not be ready. Its errors match kv.ErrInvalid.
 func New(node *kith.Node, name string, limit Limit) (*Limiter, error) {

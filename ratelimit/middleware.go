@@ -19,6 +19,10 @@ import (
 //	X-RateLimit-Limit      Limit.Calls
 //	X-RateLimit-Remaining  Result.Remaining
 //	X-RateLimit-Reset      the end of the window, in Unix seconds, rounded up
+//
+// If it refuses the connection's own private, loopback or Unix peer, and the request has a header
+// that proxies add, all visitors probably share one limit. The node's logger then gets a warning
+// with that peer and the remedy, at most once in 10 s.
 func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handler) http.Handler {
 	if client == nil {
 		panic("ratelimit: Middleware needs a function that names the client, such as ByAddress()")
@@ -27,7 +31,8 @@ func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handle
 
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			result, err := l.Allow(context.WithoutCancel(r.Context()), client(r))
+			sender := client(r)
+			result, err := l.Allow(context.WithoutCancel(r.Context()), sender)
 
 			// The names are in canonical form, which Set need not copy.
 			header := w.Header()
@@ -44,6 +49,7 @@ func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handle
 			header.Set("X-Ratelimit-Remaining", strconv.Itoa(result.Remaining))
 			header.Set("X-Ratelimit-Reset", strconv.FormatInt(end.Unix(), 10))
 			if !result.Allowed {
+				l.warnIfProxy(r, sender, client)
 				refuse(w, http.StatusTooManyRequests, result.RetryAfter)
 				return
 			}
@@ -52,8 +58,19 @@ func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handle
 	}
 }
 
-// refuse answers with a status, and the positive time to wait, rounded up to seconds.
+// SetRetryAfter sets the header Retry-After to the time that a refused client must wait, in seconds,
+// rounded up. Call it before you write the status. For an allowed call and for the zero Result, it
+// does nothing.
+func (r Result) SetRetryAfter(w http.ResponseWriter) { setRetryAfter(w, r.RetryAfter) }
+
+func setRetryAfter(w http.ResponseWriter, wait time.Duration) {
+	if wait > 0 {
+		w.Header().Set("Retry-After", strconv.FormatInt(int64((wait-1)/time.Second)+1, 10))
+	}
+}
+
+// refuse answers with a status and the time to wait.
 func refuse(w http.ResponseWriter, status int, wait time.Duration) {
-	w.Header().Set("Retry-After", strconv.FormatInt(int64((wait-1)/time.Second)+1, 10))
+	setRetryAfter(w, wait)
 	http.Error(w, http.StatusText(status), status)
 }

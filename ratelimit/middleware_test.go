@@ -3,6 +3,7 @@ package ratelimit_test
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -55,6 +56,23 @@ func TestMiddleware(t *testing.T) {
 		s.Partition([]string{"alpha"})
 		ask(ctx, "192.0.2.2", "503 limit=2 remaining= reset= retry=5")
 	})
+}
+
+func TestSetRetryAfter(t *testing.T) {
+	for wait, want := range map[time.Duration]string{
+		0:                   "",
+		time.Millisecond:    "1",
+		time.Second:         "1",
+		time.Second + 1:     "2",
+		30 * 24 * time.Hour: "2592000",
+		math.MaxInt64:       "9223372037",
+	} {
+		w := httptest.NewRecorder()
+		ratelimit.Result{RetryAfter: wait}.SetRetryAfter(w)
+		if got := w.Header().Get("Retry-After"); got != want {
+			t.Errorf("%v: got %q, want %q", wait, got, want)
+		}
+	}
 }
 
 // The headers of a reply describe one limiter, the last one that the request has reached.
