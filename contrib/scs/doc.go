@@ -9,7 +9,8 @@
 //	http.ListenAndServe(":8080", sessions.LoadAndSave(mux))
 //
 // Put nothing into a session before the sign-in: each session uses memory on every node, and the
-// cluster's quota, until it ends. With IdleTimeout, each request of a session is a write.
+// cluster's quota, until it ends. With IdleTimeout, each request of a session is a write, unless you
+// set [TouchAfter].
 //
 // Leave HashTokenInStore off. The store hashes tokens itself. With that setting, scs hashes them
 // twice during Iterate, and Destroy deletes nothing there.
@@ -31,9 +32,12 @@
 //  3. Call node.KV().Reencrypt(ctx, kithscs.DefaultPrefix, keyring) on one replica.
 //  4. Deploy kv.NewKeyring(next).
 //
-// A replica that lacks the encryption key of a session returns an error, and leaves the session as
-// it is. If an encryption key is lost or has leaked, deploy a new one, and then sign all users out
-// with node.KV().DeletePrefix(ctx, kithscs.DefaultPrefix).
+// If an encryption key is lost or has leaked, deploy a new one in its place, and then delete all
+// sessions with node.KV().DeletePrefix(ctx, kithscs.DefaultPrefix).
+//
+// A replica that lacks the encryption key of a session treats the session as absent, and logs a
+// warning. Its user is signed out, and can sign in again. The session stays stored until it expires
+// or you delete it. Until then Iterate fails, and the session returns if its encryption key does.
 //
 // # Sign-out
 //
@@ -49,4 +53,13 @@
 //   - under a new token, if a concurrent request calls RenewToken;
 //   - through a concurrent request, if the session had expired before the sign-out;
 //   - when you restore a backup from before the sign-out.
+//
+// # Concurrent requests
+//
+// scs saves the whole session as a request has loaded it, and with IdleTimeout it saves even one
+// that the request has only read. Two limits follow:
+//
+//   - A slow request can undo another request's change, as with any store of scs.
+//   - A slow request that overlaps RenewToken sends the old token to the browser again. That token
+//     is deleted, so the user is signed out.
 package kithscs

@@ -24,18 +24,23 @@ var seeds = flag.Uint64("seeds", 1, "how many seeds TestSignOutUnderFaults runs"
 
 func TestSignOutUnderFaults(t *testing.T) {
 	long.Test(t)
-	for seed := range *seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := simulate(t, seed, func(store *kithscs.Store, _ *kith.Node) scs.Store { return store })
-			t.Logf("%d sign-outs have overtaken %d requests; %d requests have failed", len(s.dead), s.overtaken.Load(), s.failed.Load())
+	for name, touchAfter := range map[string][3]time.Duration{
+		"default":    {},
+		"TouchAfter": {time.Second, time.Minute, 24 * time.Hour},
+	} {
+		for seed := range *seeds {
+			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
+				s := simulate(t, seed, touchAfter, func(store *kithscs.Store, _ *kith.Node) scs.Store { return store })
+				t.Logf("%d sign-outs have overtaken %d requests; %d requests have failed", len(s.dead), s.overtaken.Load(), s.failed.Load())
 
-			if n := s.revived.Load(); n > 0 {
-				t.Errorf("%d requests have loaded a session after its sign-out", n)
-			}
-			if s.overtaken.Load() == 0 || s.failed.Load() == 0 {
-				t.Error("the run lacks a race or a fault")
-			}
-		})
+				if n := s.revived.Load(); n > 0 {
+					t.Errorf("%d requests have loaded a session after its sign-out", n)
+				}
+				if s.overtaken.Load() == 0 || s.failed.Load() == 0 {
+					t.Error("the run lacks a race or a fault")
+				}
+			})
+		}
 	}
 }
 
@@ -57,7 +62,9 @@ func (s withoutTombstones) CommitCtx(ctx context.Context, token string, data []b
 
 func TestFaultsCatchMissingTombstones(t *testing.T) {
 	long.Test(t)
-	s := simulate(t, 0, func(store *kithscs.Store, node *kith.Node) scs.Store { return withoutTombstones{store, node} })
+	s := simulate(t, 0, [3]time.Duration{}, func(store *kithscs.Store, node *kith.Node) scs.Store {
+		return withoutTombstones{store, node}
+	})
 	if s.revived.Load() == 0 {
 		t.Error("no session was revived")
 	}
@@ -70,6 +77,8 @@ type simulation struct {
 	wrap    func(*kithscs.Store, *kith.Node) scs.Store
 	sites   [3]atomic.Pointer[site] // the site of a stopped node stays, and fails
 
+	touchAfter [3]time.Duration // of each replica
+
 	revived   atomic.Int64 // requests that began after a sign-out, and loaded its session
 	overtaken atomic.Int64 // requests that loaded a session, and ended after its sign-out
 	failed    atomic.Int64
@@ -79,8 +88,8 @@ type simulation struct {
 }
 
 // simulate rotates the keyring in three rolling deploys, with kills and partitions between their steps.
-func simulate(t *testing.T, seed uint64, wrap func(*kithscs.Store, *kith.Node) scs.Store) *simulation {
-	s := &simulation{wrap: wrap}
+func simulate(t *testing.T, seed uint64, touchAfter [3]time.Duration, wrap func(*kithscs.Store, *kith.Node) scs.Store) *simulation {
+	s := &simulation{touchAfter: touchAfter, wrap: wrap}
 	options := kithtest.Options{
 		Seed:       seed,
 		Conditions: memnet.Conditions{Delay: 5 * time.Millisecond},
@@ -139,9 +148,9 @@ func simulate(t *testing.T, seed uint64, wrap func(*kithscs.Store, *kith.Node) s
 	return s
 }
 
-// serve starts the site of a replica. With IdleTimeout, each request saves its session again.
+// serve starts the site of a replica. With IdleTimeout, each request commits its session again.
 func (s *simulation) serve(i int, node *kith.Node, keys [][]byte) {
-	site := newSite(s.wrap(newStore(s.t, node, keys...), node))
+	site := newSite(s.wrap(newTouchingStore(s.t, node, s.touchAfter[i], keys...), node))
 	site.sessions.IdleTimeout = time.Hour
 	s.sites[i].Store(site)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith"
 	kithscs "github.com/kith-go/kith/contrib/scs"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
@@ -167,19 +168,16 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-// A deploy that skips the first step of a rotation causes errors while it lasts, and no more.
+// A deploy that skips the first step of a rotation hides sessions while it lasts, and loses none.
 func TestMissingEncryptionKey(t *testing.T) {
 	withSites(t, func(t *testing.T, c *kithtest.Cluster, old, _ *site) {
 		deployed := newSite(newStore(t, c.Node("bravo"), nextKey, oldKey))
 		alice := signIn(t, deployed, "alice")
 		store := old.sessions.Store.(*kithscs.Store)
 
-		_, _, findErr := store.Find(alice.token())
-		_, allErr := store.All()
-		for _, err := range []error{findErr, allErr} {
-			if !errors.Is(err, kv.ErrUnknownEncryptionKey) || !strings.Contains(err.Error(), "add that key") {
-				t.Errorf("got %v, want ErrUnknownEncryptionKey with a remedy", err)
-			}
+		alice.want(t, old, "/me", "")
+		if _, err := store.All(); !errors.Is(err, kv.ErrUnknownEncryptionKey) || !strings.Contains(err.Error(), "add that key") {
+			t.Errorf("got %v, want ErrUnknownEncryptionKey with a remedy", err)
 		}
 		alice.want(t, deployed, "/me", "alice")
 
@@ -188,5 +186,57 @@ func TestMissingEncryptionKey(t *testing.T) {
 		alice.want(t, deployed, "/logout", "alice")
 		must(t, store.Commit(token, []byte("late"), time.Now().Add(time.Hour)))
 		browserWith(token).want(t, deployed, "/me", "")
+	})
+}
+
+func TestNewSecretSignsUsersOut(t *testing.T) {
+	logs := new(logBuffer)
+	withStore(t, kithtest.Options{Logger: logs.logger()}, func(t *testing.T, node *kith.Node, store *kithscs.Store) {
+		before, after := newSite(store), newSite(newStore(t, node, nextKey))
+		alice := signIn(t, before, "alice")
+		oldToken := alice.token()
+
+		for range 90 {
+			alice.want(t, after, "/me", "")
+			time.Sleep(time.Second)
+		}
+		for _, text := range []string{"ignoring a session", "add that key", "delete the prefix"} {
+			if n := strings.Count(logs.String(), text); n != 2 {
+				t.Errorf("%d warnings with %q in 90 s, want 2", n, text)
+			}
+		}
+
+		alice.want(t, after, "/login?alice", "")
+		alice.want(t, after, "/me", "alice")
+		if _, err := alice.get(t.Context(), after, "/logout-everywhere?alice"); err == nil {
+			t.Error("a sign-out everywhere has missed a session in silence")
+		}
+		browserWith(oldToken).want(t, before, "/me", "alice")
+
+		_, _, err := node.KV().DeletePrefix(t.Context(), kithscs.DefaultPrefix)
+		must(t, err)
+		browserWith(oldToken).want(t, before, "/me", "")
+		signIn(t, after, "alice").want(t, after, "/logout-everywhere?alice", "alice")
+	})
+}
+
+// The package's documentation warns of these. If scs changes, the warnings can go.
+func TestSlowRequestWithIdleTimeout(t *testing.T) {
+	withSites(t, func(t *testing.T, _ *kithtest.Cluster, a, b *site) {
+		a.sessions.IdleTimeout, b.sessions.IdleTimeout = time.Hour, time.Hour
+		alice := signIn(t, a, "alice")
+		beside := func(path string) {
+			var slow sync.WaitGroup
+			slow.Go(func() { alice.want(t, a, "/wait?2s", "alice") })
+			time.Sleep(time.Second)
+			alice.want(t, b, path, "alice")
+			slow.Wait()
+		}
+
+		beside("/rename?bob")
+		alice.want(t, b, "/me", "alice")
+
+		beside("/login?alice")
+		alice.want(t, b, "/me", "")
 	})
 }

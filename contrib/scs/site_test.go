@@ -103,6 +103,15 @@ func newSite(store scs.Store) *site {
 		sessions.Put(ctx, "user", user)
 		return nil
 	})
+	handle("/rename", func(ctx context.Context, user string) error {
+		sessions.Put(ctx, "user", user)
+		return nil
+	})
+	handle("/wait", func(_ context.Context, duration string) error {
+		d, err := time.ParseDuration(duration)
+		time.Sleep(d)
+		return err
+	})
 	handle("/slow", func(ctx context.Context, duration string) error {
 		d, err := time.ParseDuration(duration)
 		time.Sleep(d)

@@ -37,6 +37,9 @@ const (
 // tombstoneTTL is how long a deleted token cannot be committed again.
 const tombstoneTTL = time.Hour
 
+// warningInterval is the shortest time between two warnings about a missing encryption key.
+const warningInterval = time.Minute
+
 // Store is a session store for scs in the keys of a cluster. Use [New] to create one. It is safe for
 // concurrent use, and needs no Close.
 //
@@ -44,13 +47,15 @@ const tombstoneTTL = time.Hour
 // node ends. A read returns every write that was acknowledged before it, on any node. Errors wrap
 // the errors of package kv, so kith.OutcomeOf reports whether a failed write may have taken effect.
 type Store struct {
-	keys    *kv.Store
-	codec   kv.Codec[record]
-	prefix  string
-	timeout time.Duration
+	keys, stale *kv.Store
+	codec       kv.Codec[record]
+	prefix      string
+	timeout     time.Duration
+	touchAfter  time.Duration
 
-	logger *slog.Logger
-	warned atomic.Bool // about a damaged session
+	logger         *slog.Logger
+	warnedOfDamage atomic.Bool
+	warnedOfKey    atomic.Pointer[time.Time] // the last warning about a missing encryption key
 }
 
 var (
@@ -70,6 +75,18 @@ func Prefix(prefix string) Option { return func(s *Store) { s.prefix = prefix } 
 // positive.
 func Timeout(timeout time.Duration) Option { return func(s *Store) { s.timeout = timeout } }
 
+// TouchAfter saves writes if the SessionManager has an IdleTimeout, with which scs commits a session
+// on each request. The store then writes an unchanged session only when its expiry has moved by d,
+// such as a minute. A session can idle out up to d sooner. It never lasts longer, and a change or a
+// sign-out applies at once.
+//
+// A session is always written if its expiry becomes earlier, or if less than half of the requested
+// time is left. So even with a large d, a session outlasts a pause of half the IdleTimeout.
+//
+// With another Codec than scs's default, a session is unchanged only if its bytes are. The default
+// of d is 0, with which each commit is a write. It must not be negative.
+func TouchAfter(d time.Duration) Option { return func(s *Store) { s.touchAfter = d } }
+
 // New returns the session store of a node. The keyring encrypts the sessions; all replicas need the
 // same keys. New does not block. Its errors match kv.ErrInvalid.
 func New(node *kith.Node, keyring *kv.Keyring, options ...Option) (*Store, error) {
@@ -79,6 +96,7 @@ func New(node *kith.Node, keyring *kv.Keyring, options ...Option) (*Store, error
 
 	s := &Store{
 		keys:    node.KV(),
+		stale:   node.KV().Stale(),
 		codec:   kv.Encrypted[record](keyring, recordCodec{}),
 		prefix:  DefaultPrefix,
 		timeout: DefaultTimeout,
@@ -96,6 +114,9 @@ func New(node *kith.Node, keyring *kv.Keyring, options ...Option) (*Store, error
 	if s.timeout <= 0 {
 		return nil, fmt.Errorf("%w: scs store: the timeout is %v, and must be positive", kv.ErrInvalid, s.timeout)
 	}
+	if s.touchAfter < 0 {
+		return nil, fmt.Errorf("%w: scs store: TouchAfter is %v, and must not be negative", kv.ErrInvalid, s.touchAfter)
+	}
 	if _, err := s.codec.Encode(record{}); err != nil {
 		return nil, fmt.Errorf("scs store: %w", err)
 	}
@@ -103,8 +124,10 @@ func New(node *kith.Node, keyring *kv.Keyring, options ...Option) (*Store, error
 }
 
 // FindCtx returns the data of a session. It reports false if the token is unknown or deleted, if the
-// session has expired by this replica's clock, or if its value is damaged. If the keyring lacks the
-// session's encryption key, the error matches kv.ErrUnknownEncryptionKey.
+// session has expired by this replica's clock, or if its value is damaged.
+//
+// It also reports false if the keyring lacks the session's encryption key, so that the user can sign
+// in again. The session stays stored, and the node's logger gets a warning, at most once a minute.
 func (s *Store) FindCtx(ctx context.Context, token string) (data []byte, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -119,31 +142,37 @@ func (s *Store) FindCtx(ctx context.Context, token string) (data []byte, found b
 
 	session, valid, err := s.open(entry)
 	if err != nil {
-		return nil, false, fmt.Errorf("find session: %w", err)
+		s.warnOfKey(err)
 	}
 	return session.data, valid, nil
 }
 
 // CommitCtx saves a session until expiry. If the token was deleted within the last hour, it writes
 // nothing and returns nil. An expiry in the past ends the session. An empty token fails with
-// kv.ErrInvalid.
+// kv.ErrInvalid. With [TouchAfter], a read can take the place of the write.
 func (s *Store) CommitCtx(ctx context.Context, token string, data []byte, expiry time.Time) error {
 	if token == "" {
 		return fmt.Errorf("commit session: %w: the token is empty", kv.ErrInvalid)
 	}
 
-	key := s.key(sessionDirectory, token)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+
+	key, session := s.key(sessionDirectory, token), record{token: token, expiry: expiry, data: data}
+	if skip, err := s.canSkipWrite(ctx, key, session); err != nil {
+		return fmt.Errorf("commit session: %w", err)
+	} else if skip {
+		return nil
+	}
+
 	write := kv.OpDelete(key)
 	if ttl := time.Until(expiry); ttl > 0 {
-		value, err := s.codec.Encode(record{token: token, expiry: expiry, data: data})
+		value, err := s.codec.Encode(session)
 		if err != nil {
 			return fmt.Errorf("commit session: %w", err)
 		}
 		write = kv.OpSet(key, value, kv.TTL(ttl))
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
 
 	notDeleted := kv.IfAbsent().Of(s.key(tombstoneDirectory, token))
 	if _, err := s.keys.Commit(ctx, kv.Txn().If(notDeleted).Then(write)); err != nil {
@@ -185,8 +214,8 @@ func (s *Store) DeleteCtx(ctx context.Context, token string) error {
 }
 
 // AllCtx returns the data of all sessions that FindCtx would find, by token, as they were at one
-// moment. It decrypts every session. If the keyring lacks the encryption key of one, it fails as
-// FindCtx does, so that a sign-out everywhere misses no session in silence.
+// moment. It decrypts every session. If the keyring lacks the encryption key of one, it fails with
+// kv.ErrUnknownEncryptionKey, so that a sign-out everywhere misses no session in silence.
 func (s *Store) AllCtx(ctx context.Context) (map[string][]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -230,8 +259,8 @@ func (s *Store) Delete(token string) error { return s.DeleteCtx(context.Backgrou
 func (s *Store) All() (map[string][]byte, error) { return s.AllCtx(context.Background()) }
 
 // open decrypts a session, and reports whether it is valid now. It fails only if the session may be
-// valid for a replica with another keyring. An error for a damaged value would keep its user from
-// signing in again, and everyone from signing out everywhere.
+// valid for a replica with another keyring. An error for a damaged value would keep all users from
+// signing out everywhere.
 func (s *Store) open(entry kv.Entry) (session record, valid bool, err error) {
 	session, err = s.codec.Decode(entry.Value)
 	if errors.Is(err, kv.ErrUnknownEncryptionKey) {
@@ -243,7 +272,7 @@ func (s *Store) open(entry kv.Entry) (session record, valid bool, err error) {
 		err = errors.New("the value was copied from another key")
 	}
 	if err != nil {
-		if !s.warned.Swap(true) {
+		if !s.warnedOfDamage.Swap(true) {
 			s.logger.Warn("ignoring a damaged session; further ones are not logged", "key", entry.Key, "error", err)
 		}
 		return record{}, false, nil
@@ -253,6 +282,17 @@ func (s *Store) open(entry kv.Entry) (session record, valid bool, err error) {
 		return record{}, false, nil
 	}
 	return session, true, nil
+}
+
+// warnOfKey logs the error of a session whose encryption key is missing, if a warning is due.
+func (s *Store) warnOfKey(err error) {
+	now, last := time.Now(), s.warnedOfKey.Load()
+	if last != nil && now.Sub(*last) < warningInterval {
+		return
+	}
+	if s.warnedOfKey.CompareAndSwap(last, &now) {
+		s.logger.Warn("ignoring a session with an unknown encryption key", "error", err)
+	}
 }
 
 // key returns the name of a token's key in a directory. It does not depend on the keyring, so it

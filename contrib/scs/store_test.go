@@ -52,6 +52,7 @@ func TestNewRejectsBadArguments(t *testing.T) {
 			{node, keyring, kithscs.Prefix("logins"), "prefix"},
 			{node, keyring, kithscs.Prefix("\xff/"), "prefix"},
 			{node, keyring, kithscs.Timeout(0), "timeout"},
+			{node, keyring, kithscs.TouchAfter(-1), "TouchAfter"},
 		} {
 			if _, err := kithscs.New(tt.node, tt.keyring, tt.option); !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("got %v, want ErrInvalid about the %s", err, tt.want)
@@ -135,10 +136,14 @@ func TestTombstoneLastsAnHour(t *testing.T) {
 
 func TestDeleteOfAbsentTokenWritesNothing(t *testing.T) {
 	withStore(t, kithtest.Options{}, func(t *testing.T, node *kith.Node, store *kithscs.Store) {
-		before := node.Status().Consensus.Applied
+		applied := func() uint64 {
+			time.Sleep(time.Second) // the status lags
+			return node.Status().Consensus.Applied
+		}
+		before := applied()
 		must(t, store.Delete(""))
 		must(t, store.Delete("absent"))
-		if after := node.Status().Consensus.Applied; after != before {
+		if after := applied(); after != before {
 			t.Errorf("the log has grown from %d to %d entries", before, after)
 		}
 	})
