@@ -87,6 +87,16 @@ func (t *Transaction) Else(ops ...Op) *Transaction {
 	return t
 }
 
+// Clone returns a copy of t. Adding to one of them does not change the other. They share the values
+// of their operations.
+func (t *Transaction) Clone() *Transaction {
+	return &Transaction{
+		conditions: slices.Clone(t.conditions),
+		then:       slices.Clone(t.then),
+		otherwise:  slices.Clone(t.otherwise),
+	}
+}
+
 // TxnResult is the result of a transaction.
 type TxnResult struct {
 	// Succeeded is true if all conditions held and the operations of Then were executed. If it is false,

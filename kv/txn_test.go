@@ -157,3 +157,21 @@ func TestTxnNamesFailedCondition(t *testing.T) {
 		t.Errorf("all conditions hold: %v", f)
 	}
 }
+
+func TestTxnCloneIsIndependent(t *testing.T) {
+	s, _ := newStore(t)
+	original := kv.Txn().If(kv.IfAbsent().Of("missing"))
+	for range 3 { // so that there is spare capacity
+		original.Then(kv.OpSet("shared", nil))
+	}
+
+	clone := original.Clone().Then(kv.OpSet("clone", nil))
+	original.Then(kv.OpSet("original", nil)).If(kv.IfAbsent().Of("clone"))
+
+	if r := must(s.Commit(t.Context(), clone)); !r.Succeeded || len(r.Results) != 4 {
+		t.Errorf("the clone: got %+v", r)
+	}
+	if r := must(s.Commit(t.Context(), original)); r.Succeeded {
+		t.Errorf("the original: got %+v, although the clone has written its key", r)
+	}
+}
