@@ -32,6 +32,7 @@
 //   - [Node.Handle] and [Node.Call] serve and send requests.
 //   - Package forward runs HTTP requests on the leader of a group or the owner of a shard.
 //   - Package ratelimit limits the calls of each client across all replicas.
+//   - Package live sends events to browsers, from any replica.
 //   - [Node.Publish] and [Node.Subscribe] send and receive publications.
 //   - [Node.Status] describes the cluster and its problems.
 //

@@ -1,0 +1,63 @@
+// Package live sends server-sent events to browsers, from any replica. All browsers get the events
+// in one order. A browser that reconnects, also to another replica, misses none and gets none
+// twice. Where that is impossible, it gets the event "reload" with the current state.
+//
+// Create one hub on each replica, and serve its streams behind your own check of the session:
+//
+//	hub, err := live.New(node, "shop")
+//	...
+//	mux.HandleFunc("GET /api/events", func(w http.ResponseWriter, r *http.Request) {
+//		var stream live.Stream // without topics, the stream is denied
+//		if user := signedIn(r); user != "" {
+//			stream.Topics = []string{"user/" + user, "news"}
+//			stream.State = func(ctx context.Context) (string, error) { return ordersAsJSON(ctx, user) }
+//		}
+//		hub.Serve(w, r, stream)
+//	})
+//
+// Publish on any replica:
+//
+//	err = hub.Publish(ctx, live.Event{Topics: []string{"user/7"}, Name: "order", Data: orderAsJSON})
+//
+// The page listens:
+//
+//	function connect(last = "") {
+//		const events = new EventSource("/api/events?lastEventId=" + last);
+//		const on = (name, show) => events.addEventListener(name, e => { last = e.lastEventId; show(e.data); });
+//		on("reload", data => showOrders(JSON.parse(data)));
+//		on("order", data => showOrder(JSON.parse(data)));
+//		on("denied", () => { events.close(); showSignIn(); });
+//		on("heartbeat", () => {});
+//		events.onerror = () => {
+//			if (events.readyState == EventSource.CLOSED) setTimeout(connect, 2000 + 3000 * Math.random(), last);
+//		};
+//	}
+//	connect();
+//
+// An EventSource reconnects by itself, but gives up after an error such as a balancer's 503. The
+// script then opens another one, which continues after the last ID. Heartbeats keep that ID current.
+//
+// [Hub.Commit] stores a write and its events together. After a sign-out, call [Hub.Disconnect].
+//
+// Offer HTTP/2 to browsers. They open only six HTTP/1.1 connections to a site, so six tabs with a
+// stream would block it.
+//
+// # Cost and limits
+//
+// A call that publishes is one write, and needs a majority. It overwrites the key "live/NAME", so
+// events do not add up in the quota. Delivering an event or a heartbeat needs no read of the cluster.
+// A call may have [MaxEvents] events and [MaxBytes] bytes, and a stream [MaxTopics] topics.
+//
+// A hub is not a queue or a durable history. Each replica remembers the last 16,384 events, up to
+// 8 MiB. A replica that starts takes them from the cluster's history of changes. Events share that
+// history with all keys, so with many events a slow watch gets [kv.Resync] sooner, and
+// [kv.IfUnchanged] fails sooner. HistoryEvents and HistoryBytes in [kith.Limits] set its size.
+//
+// # Privacy
+//
+// Topics and data appear in no key's name, error, log or status. Without [Encrypt], they can be read
+// on the nodes' disks, in backups and through the API.
+//
+// A client can replay the remembered events of its topics, including those from before you admitted
+// it. If a new member of a room must not see earlier events, give the room a new topic.
+package live

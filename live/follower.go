@@ -1,0 +1,125 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kith-go/kith/kv"
+)
+
+// maxLookBack is how many revisions before the latest event a follower searches for earlier ones.
+const maxLookBack = 4 * ringEntries
+
+// follower fills the feed's ring from one watch of the hub's key. Each change names the key's
+// previous revision, so a gap shows exactly.
+type follower struct {
+	feed *feed
+	// unseenDisconnect is the latest time at which a Disconnect before the ring may have arrived.
+	unseenDisconnect time.Time
+
+	cluster  string
+	initial  kv.Revision // of the key when the follower began; changes up to it are history
+	ring     *ring       // nil until the first write
+	revision kv.Revision // of the last write that ring covers
+}
+
+// run replays the key's history, and then follows it. It returns nil if a new follower has to
+// begin: the watch has lost changes, the key was deleted, or the cluster may be another one.
+func (w *follower) run(ctx context.Context) error {
+	var err error
+	if w.initial, err = w.createKey(ctx); err != nil {
+		return err
+	}
+
+	consensus := w.feed.node.Status().Consensus
+	if consensus == nil || consensus.ClusterID == "" { // the status can lag behind the first read
+		return nil
+	}
+	w.cluster = consensus.ClusterID
+
+	// Only a Resync shows how far the history reaches, so try ever shorter distances. A try reads the
+	// node's own copy. The exact limit would not help, because each write moves it.
+	for back := min(maxLookBack, w.initial-1); back > 0; back = back * 7 / 8 {
+		if err := w.watch(ctx, w.initial-back); err != errForgotten {
+			return err
+		}
+	}
+	return w.watch(ctx, 0)
+}
+
+// createKey creates the hub's key if it is missing, so that there is a position before the first
+// event. It returns the key's revision.
+func (w *follower) createKey(ctx context.Context) (kv.Revision, error) {
+	store, key := w.feed.node.KV(), w.feed.key
+	for {
+		current, err := store.Get(ctx, key)
+		if !errors.Is(err, kv.ErrNotFound) {
+			return current.Revision, err
+		}
+
+		create := kv.Txn().If(kv.IfAbsent().Of(key)).Then(kv.OpSet(key, nil))
+		if _, err := store.Commit(ctx, create); err != nil {
+			return 0, err
+		}
+	}
+}
+
+var errForgotten = errors.New("the history does not reach back to the revision")
+
+// watch applies the changes after a revision, or from the current value if that is 0. It returns
+// errForgotten if it cannot begin there, and otherwise as run does.
+func (w *follower) watch(ctx context.Context, after kv.Revision) error {
+	for c, err := range w.feed.node.KV().Stale().WatchKey(ctx, w.feed.key, after) {
+		if err != nil {
+			return err
+		}
+
+		switch c.Kind {
+		case kv.Written:
+			if w.ring != nil && c.Previous != 0 && c.Previous != w.revision {
+				return nil
+			}
+			w.apply(c)
+		case kv.Deleted, kv.Expired:
+			if c.Revision > w.initial {
+				return nil
+			}
+		case kv.Resync:
+			if w.ring == nil && after != 0 {
+				return errForgotten
+			}
+			return nil
+		case kv.Synced:
+			if w.ring == nil { // the key was deleted meanwhile
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// apply adds a write to the ring. If no stream can continue across it, a new ring begins after it.
+func (w *follower) apply(c kv.Change) {
+	records, err := w.feed.codec.Decode(c.Value)
+	isNew := c.Revision > w.initial
+	if err != nil && isNew {
+		w.feed.reports.report(unreadableValue, err)
+	}
+
+	// Previous is 0 if the write has created the key, or if the history has only its value.
+	if len(records) == 0 || c.Previous == 0 {
+		if isNew {
+			w.unseenDisconnect = time.Now()
+		}
+		w.ring = newRing(w.cluster, c.Revision, w.unseenDisconnect)
+	} else {
+		if w.ring == nil {
+			w.ring = newRing(w.cluster, c.Previous, w.unseenDisconnect)
+		}
+		w.ring.add(newEntries(c.Revision, records))
+	}
+
+	w.revision = c.Revision
+	w.feed.update(w.ring, w.revision)
+}

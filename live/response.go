@@ -1,0 +1,100 @@
+package live
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+const (
+	// writeTimeout is how long a write may block. It exceeds heartbeatInterval plus renewInterval,
+	// because in HTTP/2 a deadline also ends a stream that is idle.
+	writeTimeout = 30 * time.Second
+	// renewInterval spares most writes the cost of setting the deadline.
+	renewInterval = 5 * time.Second
+	// finalWriteTimeout is the time that an ended stream has for its last bytes.
+	finalWriteTimeout = time.Second
+)
+
+// findFlushers returns what has to be flushed, in order, for the bytes written to w to reach the
+// browser. Usually that is only w. But a wrapper may pass Flush on only if the writer directly below
+// it has that method, as gin's does. So the writer below a wrapper without Flush is flushed too.
+func findFlushers(w http.ResponseWriter) ([]*http.ResponseController, error) {
+	var flushers []*http.ResponseController
+	for covered := false; ; {
+		flushes := hasFlush(w)
+		if flushes && !covered {
+			flushers = append(flushers, http.NewResponseController(w))
+		}
+		covered = flushes
+
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		switch {
+		case ok:
+			w = wrapper.Unwrap()
+		case flushes:
+			return flushers, nil
+		default:
+			return nil, fmt.Errorf("a middleware hides Flush: give %T an Unwrap method, or serve streams outside it", w)
+		}
+	}
+}
+
+func hasFlush(w http.ResponseWriter) bool {
+	switch w.(type) {
+	case http.Flusher, interface{ FlushError() error }:
+		return true
+	}
+	return false
+}
+
+// response writes to a browser, with a deadline that moves on as long as the browser reads. After an
+// error, it writes nothing more. Only interrupt may be called concurrently with other methods.
+type response struct {
+	ctx      context.Context // of the stream
+	w        http.ResponseWriter
+	flushers []*http.ResponseController
+
+	renewed time.Time // when the deadline was set last
+	err     error
+}
+
+func (r *response) write(b []byte) {
+	if r.err != nil {
+		return
+	}
+	if time.Since(r.renewed) >= renewInterval {
+		r.renewed = time.Now()
+		r.setDeadline(r.renewed.Add(writeTimeout))
+	}
+	_, r.err = r.w.Write(b)
+}
+
+// flush sends what was written, and reports whether the response still works.
+func (r *response) flush() bool {
+	for _, flusher := range r.flushers {
+		if r.err == nil {
+			r.err = flusher.Flush()
+		}
+	}
+	return r.err == nil
+}
+
+// clearDeadline removes the server's WriteTimeout.
+func (r *response) clearDeadline() error { return r.setDeadline(time.Time{}) }
+
+// setDeadline sets the deadline of writes, unless the stream has ended. If a middleware prevents
+// that, the stream works without it.
+func (r *response) setDeadline(deadline time.Time) error {
+	err := http.NewResponseController(r.w).SetWriteDeadline(deadline)
+	if r.ctx.Err() != nil { // this call may have undone an interrupt
+		r.interrupt()
+	}
+	return err
+}
+
+// interrupt ends a blocked write soon. It is called when the stream's context has ended.
+func (r *response) interrupt() {
+	_ = http.NewResponseController(r.w).SetWriteDeadline(time.Now().Add(finalWriteTimeout)) // see setDeadline
+}

@@ -1,0 +1,154 @@
+package live
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+const (
+	// heartbeatInterval is well below the idle time-outs of proxies, which are 30 s or more.
+	heartbeatInterval = 15 * time.Second
+
+	minLifetime = 5 * time.Minute
+	maxLifetime = 10 * time.Minute
+
+	// batchEntries is the number of entries that a stream takes from the ring at once. It bounds the
+	// memory that a blocked write holds on to.
+	batchEntries = 32
+	// pieceBytes is how much of a state is written at once. Each piece has its own deadline.
+	pieceBytes = 16 << 10
+)
+
+// sender writes one stream. Only the request's goroutine calls its methods.
+type sender struct {
+	ctx     context.Context // ends the stream
+	out     *response
+	expires time.Time // the first heartbeat after it ends the stream
+	idEnd   []byte    // completes a frame: the scope, and the end of the event
+
+	// wake is the only channel that a stream waits for. A select costs more for each event.
+	wake         chan struct{}
+	heartbeatDue atomic.Bool
+
+	stopInterrupt func() bool
+	interrupted   chan struct{} // closed when the end of ctx has been handled
+}
+
+// newSender returns a sender whose calls return soon after ctx ends. The caller must close it.
+func newSender(ctx context.Context, w http.ResponseWriter, flushers []*http.ResponseController) *sender {
+	s := &sender{
+		ctx:         ctx,
+		out:         &response{ctx: ctx, w: w, flushers: flushers},
+		expires:     time.Now().Add(minLifetime + rand.N(maxLifetime-minLifetime-heartbeatInterval)),
+		wake:        make(chan struct{}, 1),
+		interrupted: make(chan struct{}),
+	}
+
+	s.stopInterrupt = context.AfterFunc(ctx, func() {
+		defer close(s.interrupted)
+		s.out.interrupt()
+		wakeup.Signal(s.wake)
+	})
+	return s
+}
+
+// close waits until no other goroutine uses the ResponseWriter.
+func (s *sender) close() {
+	if !s.stopInterrupt() {
+		<-s.interrupted
+	}
+}
+
+func (s *sender) setScope(scope string) { s.idEnd = []byte(scope + eventEnd) }
+
+// postpone makes the browser try again later, with the same ID. The status is 200, because an
+// EventSource gives up after any other. The reason is a comment, for people who debug.
+func (s *sender) postpone(reason string) {
+	s.out.write(appendRetry([]byte(": "+reason+"\n"), spread(failureDelay)))
+}
+
+// resume begins a stream that continues an earlier one. It repeats the ID for a new EventSource.
+func (s *sender) resume(start position) {
+	s.writeFrame(appendID(appendRetry(nil, spread(reconnectDelay)), start))
+}
+
+// reload begins a stream with a state, and reports whether it has sent all of it.
+func (s *sender) reload(start position, state string) bool {
+	b := appendEventStart(appendRetry(nil, spread(reconnectDelay)), reloadEvent)
+	for {
+		var piece string
+		piece, state = cutData(state, pieceBytes)
+		if b = appendData(b, piece); state == "" {
+			break
+		}
+
+		if s.out.write(b); s.out.err != nil || s.ctx.Err() != nil {
+			return false
+		}
+		b = b[:0]
+	}
+
+	s.writeFrame(appendID(append(b, '\n'), start))
+	return s.out.flush()
+}
+
+// follow sends the cursor's events, and heartbeats, until the stream ends.
+func (s *sender) follow(c *cursor) {
+	heartbeat := time.AfterFunc(heartbeatInterval, func() {
+		s.heartbeatDue.Store(true)
+		wakeup.Signal(s.wake)
+	})
+	defer heartbeat.Stop()
+
+	for {
+		<-s.wake
+		ending := s.ctx.Err() != nil
+		reached, ok := s.writeEvents(c)
+		if !ok {
+			break
+		}
+
+		if s.heartbeatDue.Load() {
+			s.heartbeatDue.Store(false)
+			heartbeat.Reset(heartbeatInterval)
+			s.writeFrame(newFrame(heartbeatEvent, "", reached))
+			ending = ending || time.Now().After(s.expires)
+		}
+		if ending { // the newest position is the likeliest to be in another replica's ring
+			s.writeFrame(appendID(nil, reached))
+			break
+		}
+		if !s.out.flush() {
+			return
+		}
+	}
+	s.out.flush()
+}
+
+// writeEvents writes the next batch of events, and returns the position after it. It reports false
+// if the stream must end: at a Disconnect, or because it has lost entries. Those may have included
+// a Disconnect, so the reload needs a new request.
+func (s *sender) writeEvents(c *cursor) (reached position, ok bool) {
+	var buffer [batchEntries]*entry
+	batch, reached, ok := c.read(buffer[:0])
+
+	for _, e := range batch {
+		if e.kind == disconnectRecord {
+			s.writeFrame(appendID(nil, e.position))
+			return e.position, false
+		}
+		s.writeFrame(e.frame)
+	}
+	return reached, ok
+}
+
+// writeFrame writes an event that lacks only the scope of its ID.
+func (s *sender) writeFrame(frame []byte) {
+	s.out.write(frame)
+	s.out.write(s.idEnd)
+}

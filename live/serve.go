@@ -1,0 +1,176 @@
+package live
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+)
+
+const (
+	// A browser reconnects after a random delay of one to three times these, so that the browsers of
+	// a replica do not return together.
+	reconnectDelay = 500 * time.Millisecond
+	failureDelay   = 1500 * time.Millisecond
+	// deniedDelay is about the longest delay that the timers of browsers can hold.
+	deniedDelay = 24 * 24 * time.Hour
+
+	// maxCheckAge is how long before Serve a handler is assumed to have checked the session.
+	maxCheckAge = 10 * time.Second
+)
+
+// Stream says what one browser gets.
+type Stream struct {
+	// Topics are the topics that the browser may read: at most [MaxTopics], and none of them "".
+	//
+	// Without topics, the browser gets the event "denied" and does not return. If you cannot tell who
+	// is signed in, for example during an outage, answer 503 instead of calling Serve.
+	Topics []string
+	// State returns the data of the event "reload". That event begins each stream that cannot continue
+	// an earlier one with the same topics. A nil State means empty data. An error is logged, and the
+	// browser tries again. The context ends with the stream.
+	//
+	// The state must include the changes of all events that were published before the call, so do not
+	// read it from a cache or a stale copy. An event that follows the reload can repeat a change that
+	// the state has already. So let events say "order 7 is paid", not "add 1".
+	State func(ctx context.Context) (string, error)
+}
+
+// Serve answers the request of an EventSource, and blocks until the stream ends. The stream
+// continues after the ID in the header Last-Event-ID or, without that header, in the query parameter
+// lastEventId. It has the event "heartbeat" every 15 s. Opening it takes one read of the cluster.
+//
+// The browser reconnects when its stream ends. That happens:
+//   - when the request's context ends, and at [Hub.Disconnect];
+//   - when the server's Shutdown begins, or the node ends;
+//   - after about 7 s without a majority, so that the browser moves to another replica;
+//   - when the browser has read nothing for about 30 s, or is behind by more than the hub remembers;
+//   - after 5 to 10 minutes, so that your handler notices an expired session.
+//
+// If the server's very first stream begins during Shutdown, Serve notices the shutdown only under
+// package replica.
+//
+// The server's WriteTimeout does not apply. A middleware that wraps the ResponseWriter should give it
+// an Unwrap method; see [http.ResponseController]. With only Flush, streams work, but end at the
+// WriteTimeout. With neither, Serve logs a warning and answers 500, as it does for invalid topics.
+func (h *Hub) Serve(w http.ResponseWriter, r *http.Request, stream Stream) {
+	topics := slices.Clone(stream.Topics)
+	slices.Sort(topics)
+	topics = slices.Compact(topics)
+
+	flushers, err := findFlushers(w)
+	if err = cmp.Or(err, checkTopics(topics)); err != nil {
+		h.reports.report(streamRefused, err)
+		http.Error(w, "live: cannot serve the stream; the server's log has the cause", http.StatusInternalServerError)
+		return
+	}
+
+	header := w.Header()
+	header.Set("Content-Type", "text/event-stream")
+	header.Set("Cache-Control", "no-store, no-transform")
+	header.Set("X-Accel-Buffering", "no") // nginx buffers responses by default
+	if r.Method == http.MethodHead {
+		return
+	}
+	if len(topics) == 0 {
+		deny(w)
+		return
+	}
+
+	ctx, end := context.WithCancel(r.Context())
+	defer end()
+	defer context.AfterFunc(h.servers.shutdown(r.Context()), end)()
+
+	s := newSender(ctx, w, flushers)
+	defer s.close()
+	if err := s.out.clearDeadline(); errors.Is(err, http.ErrNotSupported) {
+		h.reports.report(deadlineHidden, fmt.Errorf("%T, or a writer that it wraps, needs an Unwrap method", w))
+	}
+
+	c := &cursor{topics: topics, wake: s.wake, end: end}
+	h.serve(ctx, s, c, lastEventID(r), stream.State)
+}
+
+// serve attaches the cursor, and sends the stream.
+func (h *Hub) serve(ctx context.Context, s *sender, c *cursor, lastID string, state func(context.Context) (string, error)) {
+	checked := time.Now().Add(-maxCheckAge)
+
+	var err error
+	if c.ring, err = h.feed.sync(ctx); err != nil {
+		s.postpone("this replica is not up to date")
+		return
+	}
+
+	scope := newScope(c.ring.cluster, h.key, c.topics)
+	last, hasLast := parseID(lastID, scope)
+	start, ok := c.attach(last)
+	if !ok {
+		s.postpone("this replica is not up to date")
+		return
+	}
+	defer c.detach()
+	s.setScope(scope)
+
+	if hasLast && start == last {
+		s.resume(start)
+		s.follow(c)
+		return
+	}
+
+	// A Disconnect before the start may have come after the handler's check of the session. Then the
+	// browser has to pass that check again. With its new ID, it meets every later Disconnect.
+	recheck := c.ring.disconnectedSince(checked, c.topics)
+
+	// The cursor is attached, so it gets every event that the state lacks.
+	if h.reload(ctx, s, start, state) && !recheck {
+		s.follow(c)
+	}
+}
+
+// reload begins a stream with the state, and reports whether that was possible.
+func (h *Hub) reload(ctx context.Context, s *sender, start position, state func(context.Context) (string, error)) bool {
+	var data string
+	if state != nil {
+		var err error
+		if data, err = state(ctx); err != nil {
+			if ctx.Err() == nil {
+				h.reports.report(stateFailed, err)
+			}
+			s.postpone("the state is not available")
+			return false
+		}
+	}
+	return s.reload(start, data)
+}
+
+// checkTopics returns why a stream cannot have these sorted topics.
+func checkTopics(topics []string) error {
+	switch {
+	case len(topics) > MaxTopics:
+		return fmt.Errorf("the stream has %d topics (limit %d)", len(topics), MaxTopics)
+	case len(topics) > 0 && topics[0] == "":
+		return errors.New("a topic of the stream is empty")
+	}
+	return nil
+}
+
+// lastEventID prefers the header, because an EventSource keeps its URL when it reconnects.
+func lastEventID(r *http.Request) string {
+	if id := r.Header.Get("Last-Event-ID"); id != "" {
+		return id
+	}
+	return r.URL.Query().Get("lastEventId")
+}
+
+// deny answers with an event instead of a status, because a script cannot tell 401 from 503.
+func deny(w http.ResponseWriter) {
+	b := appendEventStart(appendRetry(nil, deniedDelay), deniedEvent)
+	w.Write(append(b, eventEnd...)) // an error means that the browser has left
+}
+
+// spread returns a random delay of one to three times d.
+func spread(d time.Duration) time.Duration { return d + rand.N(2*d) }
