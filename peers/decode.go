@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kith-go/kith/internal/storage/textfile"
@@ -289,28 +287,10 @@ func (p *Peer) field(key string) any {
 
 // assign decodes the value of a field; one of the wrong type becomes a fault.
 func (d *decoder) assign(f field, target any, index int) {
-	if json.Unmarshal(f.raw, target) != nil {
-		fault := Fault{Index: index, Field: f.key, Problem: "expected " + cmp.Or(expected[f.key], "a string"), Hint: typeHint(f.raw, target)}
+	if raw := plainNumber(f.raw, target); json.Unmarshal(raw, target) != nil {
+		fault := Fault{Index: index, Field: f.key, Problem: "expected " + cmp.Or(expected[f.key], "a string"), Hint: notationHint(raw, target)}
 		d.faults = appendFault(d.faults, fault.at(d.source.position(f.offset)))
 	}
-}
-
-// typeHint says how to correct a value that only has the wrong notation, else it returns "".
-func typeHint(raw []byte, target any) string {
-	number, err := strconv.ParseFloat(strings.Trim(string(raw), `" `), 64)
-	_, wantString := target.(*string)
-
-	switch {
-	case err != nil:
-		return ""
-	case wantString:
-		return "put it in quotes"
-	case raw[0] == '"':
-		return "remove the quotes"
-	case bytes.ContainsAny(raw, ".eE") && number == math.Trunc(number):
-		return "write it without a decimal point or exponent"
-	}
-	return ""
 }
 
 // object returns the fields of an object. Known keys may be written in any case, as in encoding/json.

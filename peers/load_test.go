@@ -26,10 +26,10 @@ func TestLoadBad(t *testing.T) {
 		{"not JSON", "{\n\"info\": {},,\n}", []string{"2:12: not JSON: invalid character ','"}},
 		{"not UTF-8", "{\"replicas\": [\n{\"name\": \"caf\xe9\"}]}", []string{"2:14: the text is not UTF-8"}},
 		{"UTF-16 cut off", "\xff\xfe{\x00}", []string{"1:2: the UTF-16 text is cut off"}},
-		{"number in quotes", `{"replicas": [{"pid": 1, "name": "a", "hostname": "h", "port": "7"}]}`,
-			[]string{`1:64: peer "a" (pid 1): port: expected a number from 1 to 65535: remove the quotes`}},
-		{"decimal point", `{"replicas": [{"pid": 1, "name": "a", "hostname": "h", "port": 7.0}]}`,
-			[]string{`1:64: peer "a" (pid 1): port: expected a number from 1 to 65535: write it without a decimal point`}},
+		{"leading zero", `{"replicas": [{"pid": 1, "name": "a", "hostname": "h", "port": "010"}]}`,
+			[]string{`1:64: peer "a" (pid 1): port: expected a number from 1 to 65535: write only its digits, without a leading 0`}},
+		{"exponent", `{"replicas": [{"pid": 1, "name": "a", "hostname": "h", "port": 6e3}]}`,
+			[]string{`1:64: peer "a" (pid 1): port: expected a number from 1 to 65535: write it without a decimal point or exponent`}},
 		{"typographic quote", "{\r“replicas”: []}", []string{"2:1: not JSON: a typographic quote"}},
 		{"array", "\n [{\"pid\": 1}]", []string{"2:2: expected an object"}},
 		{"null", `null`, []string{"1:1: expected an object"}},
@@ -43,7 +43,7 @@ func TestLoadBad(t *testing.T) {
 			[]string{"2:1: peer 1 of the list: expected an object", "3:1: peer 2 of the list: expected an object"}},
 		// Everything at once: the values of the wrong type, and all other faults.
 		{"wrong types", `{"replicas": [
-			{"pid": "1", "name": "a", "ip_address": "10.0.0.1", "port": 70000},
+			{"pid": "a", "name": "a", "ip_address": "10.0.0.1", "port": 70000},
 			{"pid": 2.5, "name": 7, "ip_address": "10.0.0.2", "port": -1, "control_port": "x"},
 			{"pid": 3, "name": "c", "ip_address": true, "port": 0, "aws_instance": {"id": 1}}
 		]}`, []string{
@@ -276,7 +276,7 @@ func TestLoadHostile(t *testing.T) {
 		{"empty peers", fill(`{"replicas": [{}`, ",{}", "]}"), "more than 100000 entries"},
 		{"no peers", fill(`{"replicas": [1`, ",1", "]}"), "more than 100000 entries"},
 		{"one key", fill(`{"a": 1`, `,"a":1`, "}"), "more than 100000 entries"},
-		{"a deep value", []byte(`{"info": ` + strings.Repeat(`{"a":`, 9000) + "1" + strings.Repeat("}", 9001)), "the list is empty"},
+		{"a deep value", []byte(`{"info": ` + strings.Repeat(`{"a":`, 9000) + "1" + strings.Repeat("}", 9001)), "replicas: "},
 		{"a deeper one", fill(`{"info": `, "[", ""), "exceeded max depth"},
 	} {
 		list, err := decodePeers(test.text, "")
