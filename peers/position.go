@@ -47,6 +47,12 @@ type keyPosition struct {
 	position
 }
 
+// has reports whether the object has a key.
+func (o *origin) has(key string) bool {
+	_, ok := o.keys[key]
+	return ok
+}
+
 // find returns the position of a key, or else that of the whole object.
 func (o *origin) find(key string) position {
 	if o == nil {
