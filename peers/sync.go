@@ -3,6 +3,7 @@ package peers
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,16 +16,18 @@ import (
 )
 
 // Sync is a helper function that performs a [SyncFrom] but looks up the url and
-// api key from the environment, as [SyncEnv] does.
+// api key from the environment, as [SyncEnv] does. If $PEERS_SYNC_TOKEN is set, Sync
+// sends it as [SyncerConfig].Token describes, and needs no api key.
 func Sync() (*Peers, error) {
 	url, key, err := SyncEnv()
-	if err != nil {
+	f := newFetcher(SyncerConfig{URL: url, APIKey: key, Token: os.Getenv("PEERS_SYNC_TOKEN")})
+	if err != nil && (url == "" || f.credentials.token.value == "") {
 		return nil, err
 	}
 	if _, err := parseURL(url); err != nil {
 		return nil, fmt.Errorf("peers: could not synchronize peers: $PEERS_SYNC_URL: %w", err)
 	}
-	return SyncFrom(url, key)
+	return f.fetch(context.Background(), within(syncTimeout))
 }
 
 // SyncEnv returns the URL and the API key of the server from the environment. If
@@ -48,7 +51,7 @@ func SyncFrom(url, apikey string) (*Peers, error) {
 }
 
 // SyncContext fetches the peers collection from a URL with a GET request that carries the api key as X-Api-Key. It
-// blocks until the whole list is there, ctx ends, or 5 s have passed.
+// blocks until the whole list is there, ctx ends, or 5 s have passed. It sends no bearer token; see [Syncer.Fetch].
 //
 // Only the status 200 is success; for any other the error is like "could not synchronize peers: 403 Forbidden". A
 // list above [MaxFileSize], unpacked, is [ErrTooLarge]; one that cannot be read is an [*InvalidError]. As with
@@ -60,14 +63,16 @@ func SyncFrom(url, apikey string) (*Peers, error) {
 // Redirects are followed, but not from https to http, and for 10 requests at most. From the first redirect to another
 // scheme, host or port on, requests carry neither the api key nor the user, password or query of the URL.
 func SyncContext(ctx context.Context, url, apikey string) (*Peers, error) {
-	return newFetcher(url, apikey).fetch(ctx, within(syncTimeout))
+	return newFetcher(SyncerConfig{URL: url, APIKey: apikey}).fetch(ctx, within(syncTimeout))
 }
 
 // fetcher requests the list of one server, and remembers which version it got last.
 type fetcher struct {
-	url    string
-	apikey string
-	client http.Client
+	url         string
+	credentials credentials
+	client      http.Client
+	// proxy is how client chooses a proxy, nil if the client is the caller's.
+	proxy func(*http.Request) (*url.URL, error)
 
 	// untyped means that the server has last accepted a request without Content-Type.
 	untyped bool
@@ -78,10 +83,17 @@ type fetcher struct {
 	etag string
 }
 
-func newFetcher(url, apikey string) *fetcher {
-	// Idle connections would never be closed.
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
-	return &fetcher{url: textfile.Trim(url), apikey: textfile.Trim(apikey), client: http.Client{Transport: transport}}
+// newFetcher uses the URL, the credentials and the client of cfg.
+func newFetcher(cfg SyncerConfig) *fetcher {
+	f := &fetcher{url: textfile.Trim(cfg.URL), credentials: credentialsOf(cfg)}
+	if cfg.Client != nil {
+		f.client = *cfg.Client
+		return f
+	}
+
+	f.proxy = http.ProxyFromEnvironment
+	f.client.Transport = &http.Transport{Proxy: f.proxy, DisableKeepAlives: true} // idle connections would never be closed
+	return f
 }
 
 // parseURL accepts the URLs that can be fetched.
@@ -102,38 +114,6 @@ func parseURL(text string) (*url.URL, error) {
 func withoutURL(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
-	}
-	return err
-}
-
-// statusError is an answer other than 200. Programs match its exact text, so it has no prefix.
-type statusError struct {
-	code    int
-	status  string
-	retryAt time.Time
-	// outside is the origin that has answered after a redirect to another server, "" without one.
-	outside string
-}
-
-func (e *statusError) Error() string {
-	text := "could not synchronize peers: " + e.status
-	if e.outside != "" {
-		text += " (after a redirect to " + e.outside + ", without the API key)"
-	}
-	return text
-}
-
-// withKeySource adds the source of the API key to an answer that a missing or wrong key can cause.
-// Servers answer a missing key with all kinds of statuses.
-func withKeySource(err error, apikey, source string) error {
-	switch e, ok := errors.AsType[*statusError](err); {
-	case !ok || source == "" || e.outside != "":
-	case apikey == "":
-		return fmt.Errorf("%w (if the server needs an API key, set %s)", err, source)
-	case e.code/100 == 4 && textfile.IsQuoted(apikey):
-		return fmt.Errorf("%w; check %s: %w", err, source, textfile.ErrQuoted)
-	case e.code == http.StatusUnauthorized || e.code == http.StatusForbidden:
-		return fmt.Errorf("%w (check the URL and %s)", err, source)
 	}
 	return err
 }
@@ -163,11 +143,12 @@ func (f *fetcher) fetch(ctx context.Context, limit limit) (*Peers, error) {
 	ctx, cancel := limit(ctx)
 	defer cancel()
 	list, err := f.negotiate(ctx, u)
+	err = f.credentials.hideToken(err)
 	if _, ok := errors.AsType[*statusError](err); ok || err == nil {
 		return list, err
 	}
 
-	err = redact.Error(withoutURL(err))
+	err = redact.Error(err)
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w: %w", cause, err)
 	}
@@ -196,9 +177,9 @@ func (f *fetcher) negotiate(ctx context.Context, u *url.URL) (*Peers, error) {
 func (f *fetcher) request(ctx context.Context, u *url.URL, untyped bool) (*Peers, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return nil, err
+		return nil, withoutURL(err)
 	}
-	req.Header.Set("X-Api-Key", f.apikey)
+	f.credentials.addTo(req.Header)
 	req.Header.Set("Accept", "application/json")
 	if !untyped {
 		req.Header.Set("Content-Type", "application/json")
@@ -207,10 +188,11 @@ func (f *fetcher) request(ctx context.Context, u *url.URL, untyped bool) (*Peers
 		req.Header.Set("If-None-Match", f.etag)
 	}
 
-	redirects := &redirects{base: f.client}
+	redirects := &redirects{base: f.client, latest: req}
 	resp, err := redirects.client().Do(req)
+	proxy := f.proxyAdvice(redirects.latest)
 	if err != nil {
-		return nil, err
+		return nil, withProxy(withoutURL(err), proxy)
 	}
 	defer resp.Body.Close()
 
@@ -220,21 +202,26 @@ func (f *fetcher) request(ctx context.Context, u *url.URL, untyped bool) (*Peers
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, &statusError{
-			code:    resp.StatusCode,
-			status:  resp.Status,
-			retryAt: time.Now().Add(retryAfter(resp.Header)),
-			outside: redirects.last,
+			code:     resp.StatusCode,
+			status:   resp.Status,
+			retryAt:  time.Now().Add(retryAfter(resp.Header)),
+			outside:  redirects.last,
+			withheld: f.credentials.inWords(),
+			proxy:    proxy,
 		}
 	}
 
 	data, err := readLimited(resp.Body)
 	if err != nil {
-		return nil, fmt.Errorf("reading the answer: %w", err)
+		return nil, fmt.Errorf("reading the answer: %w", withoutURL(err))
 	}
 	list, err := decodePeers(data, redact.URL(u.String()))
 	if err != nil {
-		return nil, fmt.Errorf("the answer (%s) is not a list of peers: %w",
-			cmp.Or(resp.Header.Get("Content-Type"), "without Content-Type"), err)
+		err = fmt.Errorf("the answer (%s) is not a list of peers: %w", cmp.Or(resp.Header.Get("Content-Type"), "without Content-Type"), err)
+		if _, notJSON := errors.AsType[*json.SyntaxError](err); notJSON { // such as a proxy's sign-in page
+			err = withProxy(err, proxy)
+		}
+		return nil, err
 	}
 	list.path = "" // Dump("") has no file to write to
 	f.etag = resp.Header.Get("ETag")

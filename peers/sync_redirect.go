@@ -19,6 +19,8 @@ type redirects struct {
 	outside http.RoundTripper
 	// last is the origin of the latest request outside. Its path and query may be secrets.
 	last string
+	// latest is the latest request, inside or outside.
+	latest *http.Request
 }
 
 // client returns the client for the request.
@@ -64,6 +66,7 @@ func (r *redirects) check(req *http.Request, via []*http.Request) error {
 // RoundTrip implements http.RoundTripper. It sees the headers that a cookie jar or the caller's
 // CheckRedirect has added.
 func (r *redirects) RoundTrip(req *http.Request) (*http.Response, error) {
+	r.latest = req
 	transport := r.transport()
 	if r.outside != nil {
 		transport, req = r.outside, anonymous(req)

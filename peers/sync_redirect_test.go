@@ -107,7 +107,7 @@ func TestRedirectPolicy(t *testing.T) {
 		"https://a/x http://a/x":                "refused",
 		"http://a/x https://store/x http://a/y": "refused",
 	} {
-		r, got := redirects{base: newFetcher("", "").client}, "with key"
+		r, got := redirects{base: newFetcher(SyncerConfig{}).client}, "with key"
 		var via []*http.Request
 		for text := range strings.FieldsSeq(chain) {
 			req := httptest.NewRequest(http.MethodGet, text, nil)

@@ -119,7 +119,7 @@ func TestSyncBadServers(t *testing.T) {
 			if strings.HasPrefix(test.name, "hangs") {
 				timeout = 200 * time.Millisecond
 			}
-			got, err := newFetcher(server.URL, "secret").fetch(t.Context(), within(timeout))
+			got, err := newFetcher(SyncerConfig{URL: server.URL, APIKey: "secret"}).fetch(t.Context(), within(timeout))
 			if got != nil || err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Fatalf("got %v, error %v, want %q", got, err, test.want)
 			}

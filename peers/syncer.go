@@ -32,9 +32,13 @@ const defaultInterval = time.Minute
 type SyncerConfig struct {
 	URL    string // http or https
 	APIKey string // sent as X-Api-Key
-	// APIKeySource names the setting for APIKey, such as "$PEERS_SYNC_APIKEY". If it is set, errors
-	// mention it after the status 401 or 403 and, if APIKey is empty, after any status but 200.
+	// Token, if not empty, is sent as "Authorization: Bearer TOKEN", in place of a user and password in the URL.
+	// Like APIKey, it does not follow a redirect to another scheme, host or port. Errors do not contain it.
+	Token string
+	// APIKeySource and TokenSource name the settings for APIKey and Token, such as "$PEERS_SYNC_APIKEY". If they
+	// are set, errors mention them after the status 401 or 403 and, without any credential, after 400, 404 or 422.
 	APIKeySource string
+	TokenSource  string
 
 	// Interval is the time between two requests, give or take a tenth. After a failure the first retry comes after an
 	// eighth of it, and each further one after twice as long, up to four intervals, but not before the
@@ -54,8 +58,9 @@ type SyncerConfig struct {
 	AllowShrink bool
 
 	// Client sends the requests, for example with a private CA or a client certificate. Nil means a
-	// client without idle connections. The time limits of [Syncer.Once] and the rules for redirects of
-	// [SyncContext] apply in any case. The Syncer does not modify the client.
+	// client without idle connections that uses the proxy of the environment, which errors then name. The
+	// time limits of [Syncer.Once] and the rules for redirects of [SyncContext] apply in any case. The
+	// Syncer does not modify the client.
 	//
 	// After a redirect to another server, requests carry no cookie, no client certificate and no header
 	// from CheckRedirect. Such a redirect is refused if the transport may add credentials by itself: if
@@ -101,7 +106,6 @@ type SyncState struct {
 // The methods are safe for concurrent use.
 type Syncer struct {
 	interval    time.Duration
-	keySource   string
 	allowShrink atomic.Bool
 	log         *slog.Logger
 	turn        chan struct{} // holds one token, taken for each attempt
@@ -132,18 +136,14 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 		return nil, fmt.Errorf("peers: cannot set up the synchronization: %w", err)
 	}
 	s := &Syncer{
-		interval:  cmp.Or(cfg.Interval, defaultInterval),
-		keySource: cfg.APIKeySource,
-		log:       cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
-		turn:      make(chan struct{}, 1),
-		fetcher:   newFetcher(cfg.URL, cfg.APIKey),
-		state:     SyncState{URL: redact.URL(u.String())},
-		changed:   make(chan struct{}),
+		interval: cmp.Or(cfg.Interval, defaultInterval),
+		log:      cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		turn:     make(chan struct{}, 1),
+		fetcher:  newFetcher(cfg),
+		state:    SyncState{URL: redact.URL(u.String())},
+		changed:  make(chan struct{}),
 	}
 	s.allowShrink.Store(cfg.AllowShrink)
-	if cfg.Client != nil {
-		s.fetcher.client = *cfg.Client
-	}
 	if cfg.Path != "" {
 		s.copies = append(s.copies, cfg.Path)
 	}
@@ -274,7 +274,7 @@ func (s *Syncer) Once(ctx context.Context) error {
 
 	started := time.Now()
 	list, err := s.fetcher.fetch(ctx, s.limit())
-	err = withKeySource(err, s.fetcher.apikey, s.keySource)
+	err = withAdvice(err, s.fetcher.credentials)
 	if err == nil && list != nil {
 		if err = s.checkFirst(list); err == nil {
 			s.chooseCopies(list)
@@ -306,6 +306,22 @@ func (s *Syncer) Once(ctx context.Context) error {
 		s.state = SyncState{URL: s.state.URL, Path: path, LastAttempt: started, LastSuccess: s.since, SaveError: errorText(saveErr)}
 	})
 	return nil
+}
+
+// Fetch returns the server's list without validating or keeping it: it changes neither the current list, nor the
+// copy on disk, nor [Syncer.State]. It blocks as [Syncer.Once] does, and has the errors of [SyncContext].
+func (s *Syncer) Fetch(ctx context.Context) (*Peers, error) {
+	select {
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-s.turn:
+	}
+	defer func() { s.turn <- struct{}{} }()
+
+	f := *s.fetcher
+	f.etag = "" // it belongs to the current list
+	list, err := f.fetch(ctx, s.limit())
+	return list, withAdvice(err, f.credentials)
 }
 
 // limit returns the time limit of the next attempt.

@@ -56,3 +56,29 @@ func TestSyncerClient(t *testing.T) {
 		t.Errorf("the client has checked %d redirects", redirects)
 	}
 }
+
+// Fetch returns a list that Once refuses, even if the server would answer "not modified".
+func TestFetchKeepsNothing(t *testing.T) {
+	answers := make(chan *Peers, 1)
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if w.Header().Set("ETag", `"same"`); r.Header.Get("If-None-Match") != "" {
+			w.WriteHeader(http.StatusNotModified)
+			return
+		}
+		w.Write(encoded(t, <-answers))
+	})
+	s, err := NewSyncer(SyncerConfig{URL: server.URL})
+	must(t, err)
+	answers <- some(3)
+	must(t, s.Once(t.Context()))
+
+	invalid := some(1)
+	invalid.Peers[0].Port = 0
+	answers <- invalid
+	if list, err := s.Fetch(t.Context()); err != nil || !list.same(invalid) {
+		t.Errorf("got %v, %v", list, err)
+	}
+	if state := s.State(); state.Peers != 3 || state.Failures != 0 {
+		t.Errorf("the state is %+v", state)
+	}
+}

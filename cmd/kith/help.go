@@ -63,6 +63,7 @@ func environmentTopic() *cobra.Command {
   PEERS_PATH         the peers file, searched before all other paths
   PEERS_SYNC_URL     where an agent and "kith peers sync" fetch the list of peers
   PEERS_SYNC_APIKEY  the key for that server, if any, sent as X-Api-Key
+  PEERS_SYNC_TOKEN   the token for that server, if any, sent as "Authorization: Bearer"
   KITH_KEY_FILE      the file with the cluster key, instead of "key" beside the peers file
   KITH_MAINTENANCE   if set, an agent starts no node and only waits, so that "restore",
                      "recover" and "reset" can run in its container; false, no, off and 0

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/peers"
 )
 
 func serveList(t *testing.T, list string) (url string) {
@@ -25,7 +26,7 @@ func TestFetchListWaitsForLookup(t *testing.T) {
 
 	slow := &httptrace.ClientTrace{DNSStart: func(httptrace.DNSStartInfo) { time.Sleep(5100 * time.Millisecond) }}
 	url := strings.Replace(serveList(t, threePeers), "127.0.0.1", "localhost", 1)
-	if _, err := fetchList(httptrace.WithClientTrace(t.Context(), slow), url, "", false); err != nil {
+	if _, err := fetchList(httptrace.WithClientTrace(t.Context(), slow), peers.SyncerConfig{URL: url}, false); err != nil {
 		t.Error(err)
 	}
 }
@@ -33,7 +34,7 @@ func TestFetchListWaitsForLookup(t *testing.T) {
 func TestFetchListWithFaults(t *testing.T) {
 	url := serveList(t, strings.Replace(threePeers, `"pid": 2`, `"pid": 1`, 1))
 	for _, force := range []bool{false, true} {
-		if list, err := fetchList(t.Context(), url, "", force); (err == nil) != force || (list != nil) != force {
+		if list, err := fetchList(t.Context(), peers.SyncerConfig{URL: url}, force); (err == nil) != force || (list != nil) != force {
 			t.Errorf("with force %v: %v, %v", force, list, err)
 		}
 	}

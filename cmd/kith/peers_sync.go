@@ -37,7 +37,8 @@ peers.json in the working directory (or $PEERS_PATH). It leaves a file alone tha
 another label, or other ports on the same hosts.
 
 The API key is sent as X-Api-Key. It comes from --api-key-file, or else from
-$PEERS_SYNC_APIKEY, which is only sent to the server of $PEERS_SYNC_URL.`,
+$PEERS_SYNC_APIKEY. $PEERS_SYNC_TOKEN is sent as "Authorization: Bearer TOKEN". Both
+variables are only sent to the server of $PEERS_SYNC_URL.`,
 		Example: `  PEERS_SYNC_URL=https://config.example/peers.json PEERS_SYNC_APIKEY=… kith peers sync
   kith peers sync --url https://config.example/peers.json --output -`,
 		Args: cobra.NoArgs,
@@ -56,11 +57,11 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 	if address == "" {
 		return usageError(errors.New("there is no URL to fetch from: give --url, or set $PEERS_SYNC_URL"))
 	}
-	apiKey, err := a.apiKey(address, sf.apiKeyFile)
+	cfg, err := a.syncerConfig(address, sf.apiKeyFile)
 	if err != nil {
 		return err
 	}
-	fetched, err := fetchList(ctx, address, apiKey, sf.force)
+	fetched, err := fetchList(ctx, cfg, sf.force)
 	if err != nil {
 		return fmt.Errorf("%s: %w", cmp.Or(serverName(address), sf.urlSource()), err)
 	}
@@ -89,21 +90,31 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 	return a.print(done, func() { a.printEdited(done) })
 }
 
-// apiKey returns the key for the server at address.
-func (a *app) apiKey(address, file string) (string, error) {
-	if file != "" {
-		key, err := secret.LoadLine(file)
-		if err != nil && !errors.Is(err, secret.ErrEmpty) { // a server may need no key
-			return "", fmt.Errorf("--api-key-file: %w", err)
+// syncerConfig returns the settings for the server at address. Only the server of $PEERS_SYNC_URL
+// gets the credentials of the environment.
+func (a *app) syncerConfig(address, keyFile string) (peers.SyncerConfig, error) {
+	cfg := peers.SyncerConfig{URL: address, APIKeySource: "--api-key-file or $PEERS_SYNC_APIKEY", TokenSource: "$PEERS_SYNC_TOKEN"}
+	key, token := a.getenv("PEERS_SYNC_APIKEY"), a.getenv("PEERS_SYNC_TOKEN")
+
+	if sameServer(address, strings.TrimSpace(a.getenv("PEERS_SYNC_URL"))) {
+		cfg.APIKey, cfg.Token = key, token
+	} else {
+		cfg.TokenSource += " with $PEERS_SYNC_URL"
+		if key != "" && keyFile == "" {
+			a.note("$PEERS_SYNC_APIKEY is for $PEERS_SYNC_URL and not sent elsewhere; use --api-key-file")
 		}
-		return key, nil
+		if token != "" {
+			a.note("$PEERS_SYNC_TOKEN is for $PEERS_SYNC_URL and not sent elsewhere")
+		}
 	}
-	key := a.getenv("PEERS_SYNC_APIKEY")
-	if key != "" && !sameServer(address, strings.TrimSpace(a.getenv("PEERS_SYNC_URL"))) {
-		a.note("$PEERS_SYNC_APIKEY is for $PEERS_SYNC_URL and not sent elsewhere; use --api-key-file")
-		return "", nil
+
+	if keyFile != "" {
+		var err error
+		if cfg.APIKey, err = secret.LoadLine(keyFile); err != nil && !errors.Is(err, secret.ErrEmpty) { // a server may need no key
+			return cfg, fmt.Errorf("--api-key-file: %w", err)
+		}
 	}
-	return key, nil
+	return cfg, nil
 }
 
 // sameServer reports whether two URLs name the same server.

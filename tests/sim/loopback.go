@@ -22,7 +22,7 @@ func IsolatedEnv(t *testing.T) string {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	profile.Set(t, dir)
-	for _, name := range []string{"PEERS_PATH", "PEERS_SYNC_URL", "PEERS_SYNC_APIKEY", "KITH_KEY_FILE", "STATE_DIRECTORY", "XDG_STATE_HOME"} {
+	for _, name := range []string{"PEERS_PATH", "PEERS_SYNC_URL", "PEERS_SYNC_APIKEY", "PEERS_SYNC_TOKEN", "KITH_KEY_FILE", "STATE_DIRECTORY", "XDG_STATE_HOME"} {
 		t.Setenv(name, "")
 	}
 	t.Setenv("STATE_DIRECTORY", filepath.Join(dir, "state"))

@@ -75,8 +75,8 @@ type Facts struct {
 	// Files are the peers files and copies that exist, by path.
 	Files map[string]File
 
-	// URL and APIKey describe the list server. It may need no key.
-	URL, APIKey string
+	// URL, APIKey and Token describe the list server. It may need no credentials.
+	URL, APIKey, Token string
 
 	// GivenKey is that of Config.Key or $KITH_KEY_FILE, nil if neither is set.
 	GivenKey *Key
@@ -218,12 +218,15 @@ func (f Facts) searchID() string {
 	return digest(strings.Join(f.Places, "\x00"))
 }
 
-// serverID identifies the list of the server, which may depend on the API key. It is "" without one.
+// serverID identifies the list of the server, which may depend on the credentials. It is "" without a server.
 func (f Facts) serverID() string {
-	if f.URL == "" {
+	switch {
+	case f.URL == "":
 		return ""
+	case f.Token == "": // earlier releases have recorded this ID
+		return digest(f.URL + "\x00" + f.APIKey)
 	}
-	return digest(f.URL + "\x00" + f.APIKey)
+	return digest(f.URL + "\x00" + f.APIKey + "\x00" + f.Token)
 }
 
 // origin is like serverID, but stays the same when the URL gets new credentials or a new signature.

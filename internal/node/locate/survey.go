@@ -33,6 +33,7 @@ func survey(s Settings, files disk.FS, starts bool) Facts {
 		f.search()
 		f.Keys = f.readKeys(starts)
 		f.URL, f.APIKey, _ = peers.SyncEnv() // it fails only for an empty one
+		f.Token = os.Getenv("PEERS_SYNC_TOKEN")
 	}
 	return f.Refresh(files)
 }

@@ -134,6 +134,8 @@ func (cfg Config) newSyncer(facts locate.Facts, self *endpoint.Config) (*peers.S
 		URL:          facts.URL,
 		APIKey:       facts.APIKey,
 		APIKeySource: "$PEERS_SYNC_APIKEY",
+		Token:        facts.Token,
+		TokenSource:  "$PEERS_SYNC_TOKEN",
 		Paths:        copies{facts, self.Host.FS},
 		Client:       cfg.Client,
 		Logger:       self.Log,

@@ -170,11 +170,14 @@ func TestSyncFromURL(t *testing.T) {
 	writePeers(t, list, raw)
 	var away atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if away.Load() || r.Header.Get("X-Api-Key") != "sesame" {
+		switch {
+		case away.Load():
 			http.Error(w, "no", http.StatusServiceUnavailable)
-			return
+		case r.Header.Get("X-Api-Key") != "sesame":
+			http.Error(w, "no", http.StatusUnauthorized)
+		default:
+			http.ServeFile(w, r, raw)
 		}
-		http.ServeFile(w, r, raw)
 	}))
 	defer server.Close()
 	t.Setenv("PEERS_SYNC_URL", server.URL)

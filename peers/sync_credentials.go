@@ -1,0 +1,51 @@
+package peers
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/storage/textfile"
+)
+
+// credentials are what a request presents to the server of the list, apart from the URL.
+type credentials struct{ key, token credential }
+
+// credential is a secret, "" for none, and the name of its setting, "" if errors name none.
+type credential struct{ value, source string }
+
+func credentialsOf(cfg SyncerConfig) credentials {
+	token := textfile.Trim(cfg.Token)
+	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		token = textfile.Trim(rest) // copied from a header; a token has no spaces
+	}
+	return credentials{
+		key:   credential{textfile.Trim(cfg.APIKey), cfg.APIKeySource},
+		token: credential{token, cfg.TokenSource},
+	}
+}
+
+// addTo sets the headers of a request. Type redirects keeps them from other servers.
+func (c credentials) addTo(header http.Header) {
+	header.Set("X-Api-Key", c.key.value)
+	if c.token.value != "" {
+		header.Set("Authorization", "Bearer "+c.token.value)
+	}
+}
+
+// inWords names the credentials for an error.
+func (c credentials) inWords() string {
+	if c.token.value != "" {
+		return "the credentials"
+	}
+	return "the API key"
+}
+
+// hideToken removes the token from an error that quotes a server's answer.
+func (c credentials) hideToken(err error) error {
+	const shortest = 4 // fewer characters occur in ordinary words
+	if len(c.token.value) < shortest {
+		return err
+	}
+	return redact.Error(err, c.token.value)
+}
