@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/logqueue"
 )
 
 // Program sets the work of a replica up, and ends with "return r.Wait()". What it defers then runs
@@ -52,7 +53,10 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 
 	node, err := kith.Start(ctx, cfg.Node)
 	if err != nil {
-		return unlessEnded(ctx, err)
+		if err = unlessEnded(ctx, err); err == nil && cfg.Node.Logger != nil {
+			logLast(cfg.Node.Logger, slog.LevelInfo, "stopped during the start", "cause", context.Cause(ctx))
+		}
+		return err
 	}
 
 	r := newReplica(ctx, node, cfg) // before the API, so that no probe passes early
@@ -77,6 +81,13 @@ func RunOn(ctx context.Context, node *kith.Node, cfg Config, program Program) er
 		return errNilProgram
 	}
 	return newReplica(ctx, node, cfg).run(program)
+}
+
+// logLast logs a record while there may be no node, and waits a second at most for the logger.
+func logLast(log *slog.Logger, level slog.Level, message string, attrs ...any) {
+	log, logs := logqueue.Wrap(log)
+	defer logs.Close()
+	log.Log(context.Background(), level, message, attrs...)
 }
 
 var errNoWait = errors.New(`replica: the program has returned before Wait; end it with "return r.Wait()"`)

@@ -39,9 +39,9 @@ func (s *server) listen(r *Replica) (err error) {
 	c := s.http.TLSConfig
 	s.secure = c != nil && (len(c.Certificates) > 0 || c.GetCertificate != nil || c.GetConfigForClient != nil)
 
-	addr := cmp.Or(s.http.Addr, ":http")
+	addr := cmp.Or(s.http.Addr, ":80")
 	if s.secure {
-		addr = cmp.Or(s.http.Addr, ":https")
+		addr = cmp.Or(s.http.Addr, ":443")
 	}
 
 	var listener net.Listener

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/kith-go/kith/internal/logqueue"
 )
 
 // signalEcho is how long further signals count as the first one.
@@ -37,8 +35,9 @@ func withSignals(ctx context.Context, log *slog.Logger) (_ context.Context, rele
 					echoEnd = time.Now().Add(signalEcho)
 					cancel(fmt.Errorf("signal: %v", sig))
 				} else if time.Now().After(echoEnd) {
+					logLast(log, slog.LevelWarn, "a second signal cuts the stop short", "signal", sig.String())
 					signal.Stop(signals)
-					raise(sig, log)
+					raise(sig)
 					return
 				}
 			}
@@ -60,11 +59,7 @@ func withSignals(ctx context.Context, log *slog.Logger) (_ context.Context, rele
 }
 
 // raise sends a signal to this process again, which no longer handles it.
-func raise(sig os.Signal, log *slog.Logger) {
-	log, logs := logqueue.Wrap(log) // the stop may hang because the log does
-	log.Warn("a second signal cuts the stop short", "signal", sig.String())
-	logs.Close()
-
+func raise(sig os.Signal) {
 	self, err := os.FindProcess(os.Getpid())
 	if err == nil && self.Signal(sig) != nil {
 		_ = self.Kill() // Windows can send no other signal
