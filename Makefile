@@ -98,13 +98,13 @@ compat: tools ## compare API, stored data and ordinary programs with the release
 	$(RUN) in tests/compat ./... -timeout 60m $(ARGS)
 
 # The commit of the latest release, and its version.
-LATEST  := 26978875
+LATEST  := d499ae71
 REV     ?= $(LATEST)
-RELEASE ?= 0.10.0
+RELEASE ?= 0.11.0
 
 # The first release with rolling upgrades, 0.3.0, and those between it and the latest.
 OLDEST  := 97a0b79
-BETWEEN := 62dfee4 9760a068 e499a810 5443d264 143fa573 16aea67c
+BETWEEN := 62dfee4 9760a068 e499a810 5443d264 143fa573 16aea67c 26978875
 
 # "make compat" without the builds of releases before the latest.
 .PHONY: compat-latest

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	programReleases = flag.String("programs.releases", "e499a810 26978875", "the `commits` with which TestPrograms compares")
+	programReleases = flag.String("programs.releases", "e499a810 d499ae71", "the `commits` with which TestPrograms compares")
 	programExcept   = flag.String("programs.except", "", "a `commit` of -programs.releases to leave out")
 	programCommit   = flag.String("programs.commit", "", "the `commit` that TestPrograms checks; default: the source")
 	programTrials   = flag.Int("programs.trials", 1, "run each program at least `n` times, to see how much it varies")
