@@ -190,7 +190,7 @@ func (s *Server) openFiles(ctx context.Context, cfg Config, opts *Options) (net.
 
 	files, err := apidir.Open(status.Dir)
 	if err != nil && (makeToken || s.url == "" && !cfg.Open) {
-		return nil, fmt.Errorf("httpapi: there is no directory for the socket and the token: %w; "+
+		return nil, fmt.Errorf("httpapi: %w; "+
 			"set $STATE_DIRECTORY or $TMPDIR to one that this user may write, or use a token file", err)
 	}
 	if err != nil {

@@ -62,6 +62,9 @@ func TestMain(m *testing.M) {
 	if join := os.Getenv("JOIN"); join != "" {
 		cfg.Node = kith.Config{Join: join, Observer: true, Bind: "127.0.0.1", Logger: slog.Default()}
 	}
+	if os.Getenv("STANDALONE") != "" {
+		cfg.Node = kith.Config{Standalone: true, PeersPath: os.Getenv("PEERS_PATH"), Logger: slog.Default()}
+	}
 	if linger, err := time.ParseDuration(os.Getenv("LINGER")); err == nil {
 		cfg.Linger = &linger
 	}
@@ -88,7 +91,8 @@ func launch(t *testing.T, program string, peers int, env ...string) *process.Pro
 	}
 
 	cmd := process.Self()
-	cmd.Env = append(env, "KITH_TEST_PROGRAM="+program, "PEERS_PATH="+path, "DIR="+filepath.Join(dir, "state"), "HOME="+dir, "XDG_RUNTIME_DIR="+dir)
+	cmd.Env = []string{"KITH_TEST_PROGRAM=" + program, "PEERS_PATH=" + path, "DIR=" + filepath.Join(dir, "state"), "STATE_DIRECTORY=" + dir, "TMPDIR=" + dir}
+	cmd.Env = append(cmd.Env, env...)
 	return process.Start(t, cmd)
 }
 
@@ -221,6 +225,22 @@ func TestFailuresOfProcesses(t *testing.T) {
 			wantExit(t, launch(t, tt.program, 1, strings.Fields(tt.env)...), 1, tt.want...)
 		})
 	}
+}
+
+// A standalone node has no state directory. Here it cannot create any other directory.
+func TestNoWritableDirectory(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	health := ports.Addr(t)
+	env := []string{"STANDALONE=1", "STATE_DIRECTORY=" + os.DevNull, "TMPDIR=" + os.DevNull}
+
+	p := launch(t, "idle", 0, append(env, "HEALTH="+health)...)
+	awaitStatus(t, "http://"+health+"/readyz", http.StatusOK)
+	awaitLog(t, p, "there is no unix socket")
+	p.Signal(syscall.SIGTERM)
+	wantExit(t, p, 0, "stopped")
+
+	wantExit(t, launch(t, "idle", 0, append(env, "API="+ports.Addr(t))...), 1, "set $STATE_DIRECTORY or $TMPDIR")
 }
 
 func TestPanicCrashes(t *testing.T) {

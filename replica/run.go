@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/logqueue"
+	"github.com/kith-go/kith/internal/nilptr"
+	"github.com/kith-go/kith/internal/storage/apidir"
 )
 
 // Program sets the work of a replica up, and ends with "return r.Wait()". What it defers then runs
@@ -47,7 +50,7 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 	if err != nil {
 		return unlessEnded(ctx, err)
 	}
-	if cfg.API.Listener = listener; listener != nil {
+	if listener != nil {
 		defer listener.Close()
 	}
 
@@ -61,11 +64,26 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 
 	r := newReplica(ctx, node, cfg) // before the API, so that no probe passes early
 	return r.run(func(ctx context.Context, r *Replica) (err error) {
-		if r.api, err = httpapi.Start(ctx, node, cfg.API); err != nil {
+		if r.api, err = startAPI(ctx, node, cfg.API, listener); err != nil {
 			return err
 		}
 		return program(ctx, r)
 	})
+}
+
+// startAPI serves the API on listener. A node without a state directory may be unable to write any
+// file, as in a read-only container. It then serves only its probes, unless cfg names a port for the API.
+func startAPI(ctx context.Context, node *kith.Node, cfg httpapi.Config, listener net.Listener) (*httpapi.Server, error) {
+	optional := nilptr.Clear(cfg.Listener) == nil && (cfg.Addr == "" || cfg.Addr == httpapi.Off)
+	cfg.Listener = listener
+
+	api, err := httpapi.Start(ctx, node, cfg)
+	if optional && errors.Is(err, apidir.ErrNoDirectory) {
+		// Without a TCP port, Open opens nothing. It only turns the error into a warning.
+		probes := httpapi.Config{Addr: httpapi.Off, Open: true, HealthAddr: cfg.HealthAddr, Metrics: cfg.Metrics}
+		return httpapi.Start(ctx, node, probes)
+	}
+	return api, err
 }
 
 // RunOn is [Run] for a node that is running already, such as one of package kithtest. It starts no

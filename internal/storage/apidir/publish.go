@@ -3,6 +3,7 @@ package apidir
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -28,14 +29,17 @@ type runDir struct {
 	lock io.Closer
 }
 
+// ErrNoDirectory means that a node has no state directory, and cannot create a temporary one.
+var ErrNoDirectory = errors.New("there is no directory for the socket and the token")
+
 // Open returns the files of a node with this state directory, "" if it has none. Only then can it
-// fail. The caller calls Close.
+// fail, with ErrNoDirectory. The caller calls Close.
 func Open(stateDir string) (*Files, error) {
 	f := &Files{Home: stateDir, stateDir: stateDir}
 	if stateDir == "" {
 		var err error
 		if f.Home, err = f.newRunDir(); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w: %w", ErrNoDirectory, err)
 		}
 	}
 
