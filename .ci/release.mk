@@ -121,7 +121,7 @@ test-httpstack: build-staticcheck ## test forwarding with gin, echo, gorilla, gR
 # Runs three processes of examples/webapp behind the manual's haproxy, with Chromium.
 .PHONY: test-web
 test-web: tools balancers ## test examples/webapp through a deploy and an outage, in a browser
-	$(RUN) in tests/web . -timeout 30m -run '^TestWebapp$$'
+	$(RUN) in tests/web . -timeout 30m -run '^Test(Webapp|Live)'
 
 # The tests of the benchmarks, which run each of them briefly.
 .PHONY: test-bench
@@ -168,6 +168,7 @@ test-previous-root: ## test contrib/scs with the root module of 0.10.0
 # Writes the baselines of the commit REV to testdata/RELEASE; see testdata/README.md.
 baseline: tools ## record a release; REV=commit RELEASE=version
 	@mkdir -p testdata/$(RELEASE)
+	@printf '// This file keeps the baselines out of the module that users download.\nmodule github.com/kith-go/kith/testdata/$(RELEASE)\n' >testdata/$(RELEASE)/go.mod
 	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && \
 		git archive -o "$$source/source.tar" "$(REV)" && tar -xf "$$source/source.tar" -C "$$source" && \
 		$(GO) -C "$$source" build -o kith ./cmd/kith && \

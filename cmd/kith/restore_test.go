@@ -11,13 +11,14 @@ import (
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
 
 func TestRefusedRestoreLeavesNoMark(t *testing.T) {
-	backup, parent := filepath.Join("..", "..", "testdata", "0.9.0", "backup"), t.TempDir()
+	backup, parent := need.Baseline(t, "../../testdata/0.9.0/backup"), t.TempDir()
 	wantEntries := func(n int) {
 		t.Helper()
 		if entries, err := os.ReadDir(parent); err != nil || len(entries) != n {
@@ -47,7 +48,7 @@ func TestRefusedRestoreLeavesNoMark(t *testing.T) {
 
 // A node cannot recognize a restore that it may not read, so the command has to warn.
 func TestRestoreBelowOtherUser(t *testing.T) {
-	backup, parent := filepath.Join("..", "..", "testdata", "0.9.0", "backup"), t.TempDir()
+	backup, parent := need.Baseline(t, "../../testdata/0.9.0/backup"), t.TempDir()
 	if err := os.Chown(parent, 12345, 12345); err != nil {
 		t.Skip("needs root:", err)
 	}

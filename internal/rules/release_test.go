@@ -4,13 +4,17 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 // TestChangelogNamesCommits: "make tags" skips a release without a commit.
 func TestChangelogNamesCommits(t *testing.T) {
+	need.Baseline(t, filepath.Join(root, "testdata", "0.2.0", "api.txt"))
 	named := wordsIn(t, "CHANGELOG.md", `^## (\S+)\n\nThis release is commit [0-9a-f]{7}`)
 	baselines, _ := fs.Glob(os.DirFS(root), "testdata/[0-9]*")
 	if len(baselines) == 0 {

@@ -106,3 +106,12 @@ func writeFile(t *testing.T, path, content string) {
 		t.Fatal(err)
 	}
 }
+
+// The go command leaves a folder with a go.mod out of the module's zip.
+func TestBaselinesAreNotDownloaded(t *testing.T) {
+	releases(t, func(t *testing.T, dir string) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err != nil {
+			t.Error(err)
+		}
+	})
+}

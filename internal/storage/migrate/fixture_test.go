@@ -22,6 +22,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 var logsFile = flag.String("logs", "../../../testdata/0.2.0/logs.jsonl.gz", "the `file` with logs of release 0.2.0")
@@ -63,6 +64,7 @@ func (r recording) entries(first, last uint64) (all []wal.Entry) {
 // They are read-only.
 func recordings(t testing.TB) []recording {
 	t.Helper()
+	need.Baseline(t, *logsFile)
 	all, err := readRecordings()
 	if err != nil || len(all) == 0 {
 		t.Fatalf("%s has %d logs: %v", *logsFile, len(all), err)
