@@ -3,14 +3,13 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math"
 	"net/http"
 	"strings"
 
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/ratelimit"
 )
 
 // passwordCost is the cost of new hashes. Tests lower it.
@@ -27,6 +26,8 @@ func credentials(r *http.Request) (name string, password []byte) {
 	return strings.ToLower(strings.TrimSpace(r.PostFormValue("name"))), []byte(r.PostFormValue("password"))
 }
 
+// signUp is open to all, and an account takes quota for ever. The limit for each address only slows
+// a script down, so a public site needs its own limit here, such as an invitation.
 func (a *app) signUp(w http.ResponseWriter, r *http.Request) {
 	name, password := credentials(r)
 	if name == "" || len(name) > 100 || len(password) < 8 || len(password) > 72 { // bcrypt's limit
@@ -57,14 +58,7 @@ func (a *app) signIn(w http.ResponseWriter, r *http.Request) {
 	name, password := credentials(r)
 
 	// Count before the check: otherwise any number of concurrent guesses would pass.
-	attempt, err := a.attemptsByUser.Allow(r.Context(), name)
-	if err != nil {
-		a.unavailable(w, r, err)
-		return
-	}
-	if !attempt.Allowed {
-		w.Header().Set("Retry-After", fmt.Sprint(math.Ceil(attempt.RetryAfter.Seconds())))
-		http.Error(w, "Too many attempts. Try again in a minute.", http.StatusTooManyRequests)
+	if !a.allow(w, r, a.attemptsByUser, name) {
 		return
 	}
 
@@ -78,11 +72,29 @@ func (a *app) signIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	// Count after the check: otherwise anyone could use up this limit.
+	if !a.allow(w, r, a.signInsByUser, name) {
+		return
+	}
 	if err := a.attemptsByUser.Reset(r.Context(), name); err != nil {
 		a.unavailable(w, r, err)
 		return
 	}
 	a.beginSession(w, r, name)
+}
+
+// allow counts a call of a user. If it reports false, it has answered the request.
+func (a *app) allow(w http.ResponseWriter, r *http.Request, limiter *ratelimit.Limiter, name string) bool {
+	result, err := limiter.Allow(r.Context(), name)
+	if err != nil {
+		a.unavailable(w, r, err)
+		return false
+	}
+	if !result.Allowed {
+		result.SetRetryAfter(w)
+		http.Error(w, "Too many attempts. Try again later.", http.StatusTooManyRequests)
+	}
+	return result.Allowed
 }
 
 // passwordMatches reports false for an unknown name, too, and takes as long for it.
@@ -103,8 +115,8 @@ func (a *app) passwordMatches(ctx context.Context, name string, password []byte)
 
 // beginSession stores a session. Visitors have none, so they cannot fill the cluster with them.
 func (a *app) beginSession(w http.ResponseWriter, r *http.Request, name string) {
-	// Someone else may know the token that the browser has brought.
-	if err := a.sessions.RenewToken(r.Context()); err != nil {
+	// Someone else may know the browser's token, and its other tabs may show another user.
+	if err := a.endSession(r); err != nil {
 		a.unavailable(w, r, err)
 		return
 	}
@@ -112,29 +124,42 @@ func (a *app) beginSession(w http.ResponseWriter, r *http.Request, name string) 
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (a *app) signOut(w http.ResponseWriter, r *http.Request) {
-	defer a.publish(r.Context(), a.user(r), nil) // the user's streams check their sessions
+// endSession ends the request's session and its user's streams. The pages connect again, and those
+// that still have a session miss nothing.
+func (a *app) endSession(r *http.Request) error {
+	name := a.user(r)
+	err := a.sessions.Destroy(r.Context())
+	if name == "" {
+		return err // Disconnect is a write, which visitors must not cause
+	}
 
-	if err := a.sessions.Destroy(r.Context()); err != nil {
+	// Neither a hang-up nor an error may keep the streams open: the session may have ended.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
+	defer cancel()
+	return errors.Join(err, a.hub.Disconnect(ctx, userTopic(name)))
+}
+
+func (a *app) signOut(w http.ResponseWriter, r *http.Request) {
+	if err := a.endSession(r); err != nil {
 		a.unavailable(w, r, err)
 		return
 	}
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// signOutEverywhere ends this session last, so that the user can try again after a failure.
 func (a *app) signOutEverywhere(w http.ResponseWriter, r *http.Request) {
-	name, own := a.user(r), a.sessions.Token(r.Context())
-
+	name := a.user(r)
 	err := a.sessions.Iterate(context.WithoutCancel(r.Context()), func(other context.Context) error {
-		if a.sessions.GetString(other, "user") != name || a.sessions.Token(other) == own {
+		if a.sessions.GetString(other, "user") != name {
 			return nil
 		}
 		return a.sessions.Destroy(other)
 	})
-	if err != nil {
+
+	// Iterate fails while any session has a former key. This session must end nevertheless.
+	if err := errors.Join(err, a.endSession(r)); err != nil {
 		a.unavailable(w, r, err)
 		return
 	}
-	a.signOut(w, r)
+	w.WriteHeader(http.StatusNoContent)
 }

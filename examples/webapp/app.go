@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -15,6 +14,7 @@ import (
 	"github.com/kith-go/kith"
 	kithscs "github.com/kith-go/kith/contrib/scs"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/live"
 	"github.com/kith-go/kith/ratelimit"
 )
 
@@ -31,16 +31,17 @@ type app struct {
 	balancers []netip.Prefix
 
 	sessions *scs.SessionManager
-	store    *kithscs.Store    // of the sessions
+	hub      *live.Hub
 	accounts *kv.View[account] // by userID
-	notes    *kv.View[[]note]  // by userID
+
+	// Notes and the board are written in transactions, which take encoded values.
+	notesCodec kv.Codec[[]note]
+	boardCodec kv.Codec[string]
 
 	attemptsByAddress *ratelimit.Limiter // against guesses of many users' passwords
 	attemptsByUser    *ratelimit.Limiter // against guesses from many addresses
+	signInsByUser     *ratelimit.Limiter // each session takes quota for a day
 	callsByUser       *ratelimit.Limiter
-
-	streams    context.Context // event streams end with it
-	endStreams context.CancelFunc
 }
 
 func newApp(node *kith.Node, cfg config) (*app, error) {
@@ -52,14 +53,19 @@ func newApp(node *kith.Node, cfg config) (*app, error) {
 	if err != nil {
 		return nil, err
 	}
+	hub, err := live.New(node, "webapp", live.Encrypt(keyring))
+	if err != nil {
+		return nil, err
+	}
 
 	a := &app{
-		node:      node,
-		balancers: cfg.balancers,
-		sessions:  scs.New(), // its cookie is HttpOnly and SameSite=Lax, and lasts for a day
-		store:     store,
-		accounts:  kv.Typed(node.KV(), "accounts/", kv.Encrypted(keyring, kv.JSON[account]())),
-		notes:     kv.Typed(node.KV(), "notes/", kv.Encrypted(keyring, kv.JSON[[]note]())),
+		node:       node,
+		balancers:  cfg.balancers,
+		sessions:   scs.New(), // its cookie is HttpOnly and SameSite=Lax, and lasts for a day
+		hub:        hub,
+		accounts:   kv.Typed(node.KV(), "accounts/", kv.Encrypted(keyring, kv.JSON[account]())),
+		notesCodec: kv.Encrypted(keyring, kv.JSON[[]note]()),
+		boardCodec: kv.Encrypted(keyring, kv.JSON[string]()),
 	}
 	a.sessions.Store = store
 	a.sessions.Cookie.Secure = !cfg.plainHTTP
@@ -71,11 +77,12 @@ func newApp(node *kith.Node, cfg config) (*app, error) {
 	if a.attemptsByUser, err = ratelimit.New(node, "attempts-by-user", ratelimit.Limit{Calls: 5, Per: time.Minute}); err != nil {
 		return nil, err
 	}
+	if a.signInsByUser, err = ratelimit.New(node, "sign-ins-by-user", ratelimit.Limit{Calls: 20, Per: time.Hour, Clients: 1_000_000}); err != nil {
+		return nil, err
+	}
 	if a.callsByUser, err = ratelimit.New(node, "calls-by-user", ratelimit.Limit{Calls: 120, Per: time.Minute}); err != nil {
 		return nil, err
 	}
-
-	a.streams, a.endStreams = context.WithCancel(context.Background())
 	return a, nil
 }
 
@@ -101,7 +108,10 @@ func (a *app) routes() http.Handler {
 
 	mux.Handle("GET /api/notes", api(a.listNotes))
 	mux.Handle("POST /api/notes", api(a.addNote))
-	mux.Handle("GET /api/events", api(a.streamEvents))
+	mux.Handle("POST /api/board", api(a.setBoard))
+
+	// Tabs reconnect by themselves, so that must neither use up a limit nor renew a session.
+	mux.HandleFunc("GET /api/events", a.streamEvents)
 
 	return protect(mux)
 }
@@ -131,7 +141,7 @@ func (a *app) requireUser(next http.Handler) http.Handler {
 // user returns the name of the user who is signed in, or "".
 func (a *app) user(r *http.Request) string { return a.sessions.GetString(r.Context(), "user") }
 
-// userID stands for a user's name in keys and topics, which appear in logs and on the status page.
+// userID stands for a user's name in the names of keys, which appear in logs and on the status page.
 func userID(name string) string {
 	hash := sha256.Sum256([]byte(name))
 	return hex.EncodeToString(hash[:16])

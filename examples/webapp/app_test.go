@@ -1,42 +1,38 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net/http"
-	"net/netip"
+	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
-	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/kv"
 )
 
-// TestWebapp in tests/web runs this program with haproxy and a real browser.
-
-const password = "correct horse"
+// tests/web runs this program with haproxy and a real browser.
 
 func TestMain(m *testing.M) {
 	passwordCost = bcrypt.MinCost
 	os.Exit(m.Run())
 }
 
-// serveApp starts two replicas that take the test for their load balancer.
+// serveApp starts two replicas of the example, without accounts.
 func serveApp(t *testing.T) (c *kithtest.Cluster, alpha, bravo string) {
-	return serve(t, func(node *kith.Node) (http.Handler, error) {
-		a, err := newApp(node, config{key: testKey, balancers: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}})
-		if err != nil {
-			return nil, err
-		}
-		return a.routes(), nil
-	})
+	s := start(t, example)
+	return s.cluster, s.alpha, s.bravo
 }
 
 // enter posts the password to /sign-up or /sign-in with a new browser.
@@ -57,7 +53,7 @@ func TestAccounts(t *testing.T) {
 	b := newBrowser(t)
 	b.get(200, alpha+"/")
 	b.get(401, alpha+"/api/notes")
-	b.get(401, alpha+"/api/events")
+	b.post(401, alpha+"/api/board", "board", "from a visitor")
 	b.post(409, bravo+"/sign-up", "name", " Ann", "password", "another password")
 	b.post(400, bravo+"/sign-up", "name", "bob", "password", "short")
 	b.post(400, bravo+"/sign-up", "name", "bob", "password", strings.Repeat("x", 73))
@@ -112,30 +108,133 @@ func TestLimits(t *testing.T) {
 	enter(t, alpha+"/sign-up", "bob").get(200, alpha+"/api/notes")
 }
 
-func TestEventsAndSignOut(t *testing.T) {
+func TestNotesAndBoard(t *testing.T) {
 	_, alpha, bravo := serveApp(t)
-	laptop, bob := enter(t, alpha+"/sign-up", "ann"), enter(t, alpha+"/sign-up", "bob")
-	phone, tablet := enter(t, alpha+"/sign-in", "ann"), enter(t, alpha+"/sign-in", "ann")
-	onLaptop, onPhone, ofBob := laptop.listen(bravo+"/api/events"), phone.listen(bravo+"/api/events"), bob.listen(bravo+"/api/events")
+	ann, bob := enter(t, alpha+"/sign-up", "ann"), enter(t, alpha+"/sign-up", "bob")
+	ofAnn, _ := ann.listen(bravo)
+	ofBob, _ := bob.listen(bravo)
 
-	laptop.post(400, alpha+"/api/notes", "text", strings.Repeat("x", maxNoteLength+1))
-	laptop.post(204, alpha+"/api/notes", "text", "two\nlines")
-	onLaptop.want(`event: note|data: {"number":1,"text":"two\nlines"}`)
-	onPhone.want(`event: note|data: {"number":1,"text":"two\nlines"}`)
+	for route, field := range map[string]string{"/api/notes": "text", "/api/board": "board"} {
+		ann.post(400, alpha+route, field, " ")
+		ann.post(400, alpha+route, field, strings.Repeat("x", maxNoteLength+1))
+	}
 
-	laptop.post(204, alpha+"/sign-out")
-	onLaptop.want(ended)
-	onPhone.want(reload)
-	laptop.get(401, bravo+"/api/notes")
-	phone.get(200, bravo+"/api/notes")
+	ann.post(204, alpha+"/api/notes", "text", "two\nlines")
+	ofAnn.want(event{"note", `{"number":1,"text":"two\nlines"}`})
 
-	tablet.post(204, alpha+"/sign-out-everywhere")
-	onPhone.want(ended)
-	phone.get(401, bravo+"/api/notes")
-	tablet.get(401, bravo+"/api/notes")
+	for sent, shown := range map[string]string{"hi\n\nevent: note\ndata: {}": "hi\n\nevent: note\ndata: {}", "a\xffb": "a\uFFFDb"} {
+		ann.post(204, alpha+"/api/board", "board", sent)
+		ofAnn.want(event{"board", shown})
+		ofBob.want(event{"board", shown})
+	}
 
-	bob.post(204, alpha+"/api/notes", "text", "mine")
-	ofBob.want(`event: note|data: {"number":1,"text":"mine"}`)
+	bob.post(204, bravo+"/api/board", "board", "lunch")
+	if _, state := ann.listen(alpha); state != `{"user":"ann","notes":[{"number":1,"text":"two\nlines"}],"board":"lunch"}` {
+		t.Errorf("the state is %s", state)
+	}
+}
+
+// Each note is stored once, and has one event with the revision of its write.
+func TestNoteAndEventAreOneTransaction(t *testing.T) {
+	const notes = 20
+	s := start(t, example)
+	ann := s.signIn("ann")
+	events, _ := ann.listen(s.bravo)
+
+	var posting sync.WaitGroup
+	for i := range notes {
+		posting.Go(func() {
+			site := []string{s.alpha, s.bravo}[i%2]
+			reply, err := ann.client.PostForm(site+"/api/notes", url.Values{"text": {fmt.Sprint(i)}})
+			if err != nil || reply.Body.Close() != nil || reply.StatusCode != http.StatusNoContent {
+				t.Errorf("note %d: %v, %v", i, reply, err)
+			}
+		})
+	}
+	posting.Wait()
+	if t.Failed() {
+		return
+	}
+
+	var sent []string
+	for range notes {
+		sent = append(sent, events.next().data)
+	}
+	if got, want := ann.get(200, s.alpha+"/api/notes"), `{"user":"ann","notes":[`+strings.Join(sent, ",")+`]}`; got != want {
+		t.Errorf("stored %s, and sent %s", got, want)
+	}
+	if written := s.revisions(); written[notesKey("ann")] != written["live/webapp"] {
+		t.Errorf("the note and its event have different revisions: %v", written)
+	}
+}
+
+func TestNoTextOnDisk(t *testing.T) {
+	c, alpha, _ := serveApp(t)
+	node := c.Node("alpha")
+	name, text, board, control := "private-name", "private-note", "private-board", "public-value"
+
+	// A backup has only the last event, so each event is followed by one.
+	var backups bytes.Buffer
+	backUp := func() {
+		if err := node.Backup(t.Context(), &backups); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := node.KV().Set(t.Context(), "control", []byte(control)); err != nil {
+		t.Fatal(err)
+	}
+	user := enter(t, alpha+"/sign-up", name)
+	user.post(204, alpha+"/api/notes", "text", text)
+	backUp()
+	user.post(204, alpha+"/api/board", "board", board)
+	backUp()
+	user.post(204, alpha+"/sign-out")
+	backUp()
+
+	stored := map[string]string{"the backups": backups.String()}
+	for _, node := range c.Nodes() {
+		dir := os.DirFS(node.Status().Dir)
+		c.Kill(node.Name())
+		err := fs.WalkDir(dir, ".", func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || !entry.Type().IsRegular() {
+				return err
+			}
+			content, err := fs.ReadFile(dir, path)
+			stored["the directory of "+node.Name()] += string(content)
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for place, content := range stored {
+		for _, sought := range []string{name, text, board, password, control} {
+			if found := strings.Contains(content, sought); found != (sought == control) {
+				t.Errorf("%q in %s: found is %t", sought, place, found)
+			}
+		}
+	}
+}
+
+// The format and the key are those of kith 0.11.0's example.
+func TestEarlierNotesStay(t *testing.T) {
+	c, alpha, _ := serveApp(t)
+	keyring, err := kv.NewKeyring(testKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	earlier := kv.Typed(c.Node("alpha").KV(), "notes/", kv.Encrypted(keyring, kv.JSON[json.RawMessage]()))
+	const ann = "49915e0d7d4b402e3017d010bc1c0e83"
+	if _, err := earlier.Set(t.Context(), ann, json.RawMessage(`[{"number":7,"text":"old"}]`)); err != nil {
+		t.Fatal(err)
+	}
+
+	enter(t, alpha+"/sign-up", "ann").post(204, alpha+"/api/notes", "text", "new")
+	stored, err := earlier.Get(t.Context(), ann)
+	if string(stored.Value) != `[{"number":7,"text":"old"},{"number":8,"text":"new"}]` {
+		t.Errorf("the notes are %s, %v", stored.Value, err)
+	}
 }
 
 func TestOldNotesAreDeleted(t *testing.T) {
@@ -149,26 +248,6 @@ func TestOldNotesAreDeleted(t *testing.T) {
 	if strings.Count(got, "number") != maxNotes || !strings.Contains(got, `"notes":[{"number":2,`) {
 		t.Errorf("the notes are %s", got)
 	}
-}
-
-func TestReloadAfterLag(t *testing.T) {
-	node := kithtest.Start(t, 2, kithtest.Options{}).Node("alpha")
-	sub, err := node.Subscribe("t", transport.Buffer(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sub.Close()
-	if err := sub.Ready(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-
-	wait.Until(t, "a stream that falls behind gets a reload", func() bool {
-		for range 10 {
-			node.Publish(t.Context(), "t", []byte("{}"))
-		}
-		event, err := nextEvent(t.Context(), sub)
-		return event == reloadEvent && err == nil
-	})
 }
 
 // The replicas of the flag -local share their sessions, and end their streams when they stop.
@@ -186,7 +265,7 @@ func TestLocal(t *testing.T) {
 	for _, r := range replicas {
 		wait.NoError(t, func() error { _, err := http.Head("http://" + r.addr); return err })
 	}
-	events := enter(t, "http://"+replicas[0].addr+"/sign-up", "ann").listen("http://" + replicas[2].addr + "/api/events")
+	events, _ := enter(t, "http://"+replicas[0].addr+"/sign-up", "ann").listen("http://" + replicas[2].addr)
 
 	stop()
 	for events.next() != ended {

@@ -2,51 +2,19 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/wait"
-	"github.com/kith-go/kith/kithtest"
 )
 
-// testKey is the key of all replicas.
-var testKey = []byte(strings.Repeat("k", 32))
-
-// serve starts two nodes, each with an HTTPS server, and returns the URLs of these.
-func serve(t *testing.T, handler func(*kith.Node) (http.Handler, error)) (c *kithtest.Cluster, alpha, bravo string) {
-	t.Helper()
-	c = kithtest.Start(t, 2, kithtest.Options{})
-
-	var urls []string
-	for _, node := range c.Nodes() {
-		h, err := handler(node)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := node.Ready(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		for _, other := range c.Nodes() {
-			if err := node.Peer(other.Name()).Await(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-
-		server := httptest.NewTLSServer(h)
-		t.Cleanup(server.Close)
-		urls, trusting = append(urls, server.URL), server.Client().Transport
-	}
-	return c, urls[0], urls[1]
-}
-
-// trusting accepts the certificate that all test servers have.
-var trusting = http.DefaultTransport
+// trusting accepts the certificate of the test servers.
+var trusting = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 
 // browser is a client with cookies, which count for all ports of a host.
 type browser struct {
@@ -102,46 +70,87 @@ func (b *browser) post(status int, target string, fields ...string) *http.Respon
 	return reply
 }
 
-// stream is an open stream of server-sent events.
-type stream struct {
-	t     *testing.T
-	lines *bufio.Scanner
+// cookie returns the browser's only cookie, in the form of the header Cookie.
+func (b *browser) cookie(site string) string {
+	address, _ := url.Parse(site)
+	return b.client.Jar.Cookies(address)[0].String()
 }
 
-// listen opens a stream, which must begin with a reload.
-func (b *browser) listen(target string) *stream {
+// event is a server-sent event, as a page gets it.
+type event struct{ name, data string }
+
+// ended stands for the end of a stream.
+var ended = event{name: "the end"}
+
+// tab has a stream of server-sent events.
+type tab struct {
+	*browser
+	lines  *bufio.Scanner
+	lastID string
+}
+
+// listen opens a tab, whose stream must begin with a reload. It returns the data of that event too.
+func (b *browser) listen(site string) (t *tab, state string) {
 	b.t.Helper()
-	s := &stream{b.t, bufio.NewScanner(b.open(http.StatusOK, http.MethodGet, target, nil).Body)}
-	s.want(reload)
-	return s
+	t = &tab{browser: b}
+	t.connect(site)
+	first := t.next()
+	if first.name != "reload" {
+		b.t.Fatalf("the stream begins with %q", first)
+	}
+	return t, first.data
 }
 
-// Results of [stream.next].
-const (
-	reload = "event: reload|data:"
-	ended  = "the end"
-)
+// connect opens the tab's next stream, which continues the last one.
+func (t *tab) connect(site string) *http.Response {
+	t.t.Helper()
+	if t.lastID != "" {
+		t.header.Set("Last-Event-ID", t.lastID)
+		defer t.header.Del("Last-Event-ID")
+	}
+	reply := t.open(http.StatusOK, http.MethodGet, site+"/api/events", nil)
+	t.lines = bufio.NewScanner(reply.Body)
+	return reply
+}
 
-// next returns the next event in one line, without comments.
-func (s *stream) next() string {
-	s.t.Helper()
-	var event []string
-	for s.lines.Scan() {
-		if line := s.lines.Text(); line == "" && event != nil {
-			return strings.Join(event, "|")
-		} else if line != "" && line[0] != ':' {
-			event = append(event, line)
+// next parses the stream up to its next event, and skips heartbeats.
+func (t *tab) next() event {
+	t.t.Helper()
+	var name string
+	var data []string
+	for t.lines.Scan() {
+		field, value, _ := strings.Cut(t.lines.Text(), ":")
+		value = strings.TrimPrefix(value, " ")
+		switch {
+		case field == "event":
+			name = value
+		case field == "data":
+			data = append(data, value)
+		case field == "id":
+			t.lastID = value
+		case t.lines.Text() == "" && data != nil && name != "heartbeat":
+			return event{name, strings.Join(data, "\n")}
+		case t.lines.Text() == "":
+			name, data = "", nil
 		}
 	}
-	if err := s.lines.Err(); err != nil {
-		s.t.Fatal(err)
+	if err := t.lines.Err(); err != nil {
+		t.t.Fatal(err)
 	}
 	return ended
 }
 
-func (s *stream) want(event string) {
-	s.t.Helper()
-	if got := s.next(); got != event {
-		s.t.Fatalf("got %q, want %q", got, event)
+func (t *tab) want(e event) {
+	t.t.Helper()
+	if got := t.next(); got != e {
+		t.t.Fatalf("got %q, want %q", got, e)
 	}
+}
+
+// wantDenied reconnects, and expects no event but "denied".
+func (t *tab) wantDenied(site string) {
+	t.t.Helper()
+	t.connect(site)
+	t.want(event{name: "denied"})
+	t.want(ended)
 }

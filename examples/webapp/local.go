@@ -26,7 +26,7 @@ var localReplicas = []localReplica{
 	{"charlie", 6003, "localhost:8082"},
 }
 
-// runLocal runs replicas in this process, until ctx ends or one fails. Then it deletes their data.
+// runLocal runs replicas in this process, until ctx ends or one stops. Then it deletes their data.
 func runLocal(ctx context.Context, replicas []localReplica) error {
 	dir, err := os.MkdirTemp("", "webapp")
 	if err != nil {

@@ -14,7 +14,8 @@
 //
 //	webapp -balancers 10.0.1.0/24
 //
-// The balancer must serve HTTPS, because the cookie is marked Secure.
+// The balancer must serve HTTPS, because the cookie is marked Secure, and HTTP/2, because six tabs
+// use up a browser's HTTP/1 connections; see docs/balancers.md. -local has neither.
 package main
 
 import (
@@ -27,13 +28,12 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/replica"
 )
 
 // config has the settings of one replica.
@@ -64,14 +64,11 @@ func main() {
 	})
 	flag.Parse()
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
 	var err error
 	if *local {
-		err = runLocal(ctx, localReplicas)
+		err = runLocal(context.Background(), localReplicas)
 	} else if cfg.key, err = readKey(); err == nil {
-		err = run(ctx, cfg)
+		err = run(context.Background(), cfg)
 	}
 	if err != nil {
 		log.Fatal(err) // only here, because it skips deferred calls
@@ -87,57 +84,21 @@ func readKey() ([]byte, error) {
 	return key, nil
 }
 
-// run serves as one replica until ctx ends or something fails.
+// run serves as one replica until a signal arrives, ctx ends or something fails.
 func run(ctx context.Context, cfg config) error {
-	node, err := kith.Start(ctx, cfg.node)
-	if err != nil {
-		return err
-	}
-	defer node.Close()
-
-	app, err := newApp(node, cfg)
-	if err != nil {
-		return err
-	}
-
-	// The kith command, the status page and the health checks need this API.
-	api, err := httpapi.Start(ctx, node, httpapi.Config{HealthAddr: cfg.health})
-	if err != nil {
-		return err
-	}
-	defer api.Close()
-
-	server := &http.Server{
-		Addr:         cfg.addr,
-		Handler:      app.routes(),
-		ReadTimeout:  10 * time.Second,
-		WriteTimeout: 30 * time.Second,
-		IdleTimeout:  10 * time.Minute, // the balancer closes idle connections first
-	}
-	server.RegisterOnShutdown(app.endStreams) // or Shutdown would wait for them
-	defer server.Close()
-
-	failed := make(chan error, 1)
-	go func() { failed <- server.ListenAndServe() }()
-	select {
-	case <-ctx.Done():
-	case err := <-failed:
-		return errors.Join(err, node.Leave(context.Background()))
-	case <-node.Context().Done():
-		return context.Cause(node.Context())
-	}
-
-	// Fail /readyz, and keep serving until the balancer has noticed.
-	err = api.Drain()
-	if cfg.health != "" {
-		time.Sleep(8 * time.Second)
-	}
-
-	// Running requests need the node, so they finish before it leaves.
-	draining, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	if err := server.Shutdown(draining); err != nil {
-		slog.Warn("cutting off slow requests", "error", err)
-	}
-	return errors.Join(err, node.Leave(context.Background()))
+	settings := replica.Config{Node: cfg.node, API: httpapi.Config{HealthAddr: cfg.health}}
+	return replica.Run(ctx, settings, func(_ context.Context, r *replica.Replica) error {
+		app, err := newApp(r.Node(), cfg)
+		if err != nil {
+			return err
+		}
+		r.Serve(&http.Server{
+			Addr:         cfg.addr,
+			Handler:      app.routes(),
+			ReadTimeout:  10 * time.Second,
+			WriteTimeout: 30 * time.Second,
+			IdleTimeout:  10 * time.Minute, // the balancer closes idle connections first
+		})
+		return r.Wait()
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/live"
 )
 
 // Every replica holds all notes in memory, so each user gets a small share.
@@ -18,55 +19,91 @@ const (
 )
 
 type note struct {
-	Number int    `json:"number"` // lets a page merge events with a reload
+	Number int    `json:"number"` // lets a page ignore an event that its state has already
 	Text   string `json:"text"`
 }
 
-// notebook is the state that a page shows.
+// notebook is all that belongs to one user.
 type notebook struct {
 	User  string `json:"user"`
 	Notes []note `json:"notes,omitempty"`
 }
 
+func notesKey(user string) string { return "notes/" + userID(user) }
+
 func (a *app) listNotes(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 
-	stored, err := a.notes.Get(ctx, userID(a.user(r)))
-	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+	notes, _, err := a.readNotes(ctx, a.user(r))
+	if err != nil {
 		a.unavailable(w, r, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(notebook{User: a.user(r), Notes: stored.Value})
+	json.NewEncoder(w).Encode(notebook{User: a.user(r), Notes: notes})
 }
 
 func (a *app) addNote(w http.ResponseWriter, r *http.Request) {
-	text := strings.TrimSpace(r.PostFormValue("text"))
-	if text == "" || utf8.RuneCountInString(text) > maxNoteLength {
+	text, valid := formText(r, "text")
+	if !valid {
 		http.Error(w, "The note is empty or too long.", http.StatusBadRequest)
 		return
 	}
 
-	// A hang-up must not come between the write and its event.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
+	if err := a.appendNote(ctx, a.user(r), text); err != nil {
+		a.unavailable(w, r, err)
+		return
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
 
-	notes, _, err := a.notes.Update(ctx, userID(a.user(r)), func(notes []note) ([]note, error) {
+// formText returns a field in UTF-8, and reports whether its length is valid.
+func formText(r *http.Request, field string) (text string, valid bool) {
+	text = strings.ToValidUTF8(strings.TrimSpace(r.PostFormValue(field)), "\uFFFD")
+	return text, text != "" && utf8.RuneCountInString(text) <= maxNoteLength
+}
+
+// readNotes returns a user's notes and the revision of their key, which is 0 for a new user.
+func (a *app) readNotes(ctx context.Context, user string) ([]note, kv.Revision, error) {
+	entry, err := a.node.KV().Get(ctx, notesKey(user))
+	if errors.Is(err, kv.ErrNotFound) {
+		return nil, 0, nil
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	notes, err := a.notesCodec.Decode(entry.Value)
+	return notes, entry.Revision, err
+}
+
+// appendNote stores a note and publishes its event in one transaction, so no crash can separate them.
+// It tries again if another request has changed the notes meanwhile.
+func (a *app) appendNote(ctx context.Context, user, text string) error {
+	for {
+		notes, revision, err := a.readNotes(ctx, user)
+		if err != nil {
+			return err
+		}
 		added := note{Number: 1, Text: text}
 		if len(notes) > 0 {
 			added.Number = notes[len(notes)-1].Number + 1
 		}
 		notes = append(notes, added)
-		return notes[max(0, len(notes)-maxNotes):], nil
-	})
-	if err != nil {
-		a.publish(ctx, a.user(r), nil) // the note may be stored nevertheless
-		a.unavailable(w, r, err)
-		return
-	}
 
-	event, _ := json.Marshal(notes[len(notes)-1]) // cannot fail for this type
-	a.publish(ctx, a.user(r), event)
-	w.WriteHeader(http.StatusNoContent)
+		value, err := a.notesCodec.Encode(notes[max(0, len(notes)-maxNotes):])
+		if err != nil {
+			return err
+		}
+		data, _ := json.Marshal(added) // cannot fail for this type
+
+		key := notesKey(user)
+		write := kv.Txn().If(kv.IfRevision(revision).Of(key)).Then(kv.OpSet(key, value))
+		event := live.Event{Topics: []string{userTopic(user)}, Name: "note", Data: string(data)}
+		if result, err := a.hub.Commit(ctx, write, event); err != nil || result.Succeeded {
+			return err
+		}
+	}
 }

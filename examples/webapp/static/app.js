@@ -1,17 +1,21 @@
 const $ = (selector) => document.querySelector(selector);
 
-const notes = new Map(); // by number: an event and a reload can bring the same note, in either order
-let user = "";
+const notes = new Map(); // by number: an event can repeat a note that the state has
 let events; // the open stream
 let retry; // the timer for the next one
 
-function showUser(name) {
-  if (name !== user) notes.clear();
-  user = name;
-  $("#user").textContent = name;
-  $("#visitor").hidden = name !== "";
-  $("main").hidden = name === "";
-  showNotes([]);
+// showState replaces all that the page shows. Without a user, it asks for a sign-in.
+function showState(state) {
+  $("#user").textContent = state.user ?? "";
+  $("#visitor").hidden = Boolean(state.user);
+  $("main").hidden = !state.user;
+  showBoard(state.board ?? "");
+  notes.clear();
+  showNotes(state.notes ?? []);
+}
+
+function showBoard(text) {
+  $("#board").textContent = text;
 }
 
 function showNotes(added) {
@@ -22,44 +26,44 @@ function showNotes(added) {
   );
 }
 
-// reload fetches the state, and returns whether the user is signed in. Only status 401 is a sign-out.
-async function reload() {
-  const reply = await fetch("api/notes");
-  if (!reply.ok && reply.status !== 401) throw new Error(reply.statusText);
+// A replica of kith 0.11.0 sends "reload" without the state.
+const fetchState = async () => (await fetch("api/notes")).json();
 
-  const notebook = reply.ok ? await reply.json() : { user: "" };
-  showUser(notebook.user);
-  showNotes(notebook.notes ?? []);
-  $("#status").textContent = events?.readyState === EventSource.OPEN ? "Live" : "";
-  return reply.ok;
-}
-
-async function connect() {
-  try {
-    if (!(await reload())) return;
-  } catch {
-    return reconnect();
-  }
-
+// connect opens a stream that continues after the event with the ID last, or begins with the state.
+function connect(last = "") {
   events?.close();
-  events = new EventSource("api/events");
-  events.addEventListener("note", (event) => showNotes([JSON.parse(event.data)]));
-  events.addEventListener("reload", () => reload().catch(reconnect));
-  events.addEventListener("error", reconnect); // by itself, EventSource gives up after a status such as 503
-}
-
-function reconnect() {
-  events?.close();
-  $("#status").textContent = "Not connected. Trying again…";
   clearTimeout(retry);
-  retry = setTimeout(connect, 1000 + 1000 * Math.random()); // not all browsers at once
+  events = new EventSource("api/events?lastEventId=" + last);
+
+  const on = (name, handle) =>
+    events.addEventListener(name, (event) => {
+      last = event.lastEventId;
+      handle(event.data);
+    });
+  on("reload", async (data) => showState(data ? JSON.parse(data) : await fetchState()));
+  on("note", (data) => showNotes([JSON.parse(data)]));
+  on("board", showBoard);
+  on("heartbeat", () => {}); // only keeps last current
+  on("denied", () => {
+    events.close();
+    showState({});
+    $("#status").textContent = "";
+  });
+
+  events.onopen = () => ($("#status").textContent = "Live");
+  events.onerror = () => {
+    $("#status").textContent = "Not connected. Trying again…";
+    // An EventSource reconnects by itself, except after a status such as 503.
+    if (events.readyState === EventSource.CLOSED) retry = setTimeout(connect, 2000 + 3000 * Math.random(), last);
+  };
 }
 
 document.addEventListener("submit", async (event) => {
   event.preventDefault();
   const form = event.target;
+  const action = event.submitter.getAttribute("formaction");
   try {
-    const reply = await fetch(event.submitter.formAction, { method: "POST", body: new URLSearchParams(new FormData(form)) });
+    const reply = await fetch(action, { method: "POST", body: new URLSearchParams(new FormData(form)) });
     $("#error").textContent = reply.ok ? "" : await reply.text();
     if (!reply.ok) return;
   } catch (error) {
@@ -68,7 +72,7 @@ document.addEventListener("submit", async (event) => {
   }
 
   form.reset();
-  if (!form.elements.text) connect(); // the user has signed in or out
+  if (action.startsWith("sign-")) connect(); // the user has changed
 });
 
 if (!isSecureContext) $("#error").textContent = "Signing in needs HTTPS.";
