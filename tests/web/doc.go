@@ -1,3 +1,3 @@
-// Package web tests the HTTP API against its OpenAPI document, the status page, examples/chat and examples/webapp in a
-// real browser, and package forward with other libraries. It is a module of its own because of its dependencies.
+// Package web tests the HTTP API against its OpenAPI document, the status page, examples/chat, examples/webapp and package
+// live in a real browser, and package forward with other libraries. It is a module of its own because of its dependencies.
 package web

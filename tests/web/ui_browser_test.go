@@ -19,10 +19,12 @@ import (
 const patience = time.Minute
 
 // startBrowser starts a browser without windows, which ends with the test. It skips the test if none is installed.
-func startBrowser(t *testing.T) context.Context {
+func startBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	path := need.Program(t, "chromium", "chromium")
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(patience), chromedp.Flag("disable-quic", true))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(patience),
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
+	options = append(options, more...)
 	if os.Geteuid() == 0 { // chromium has no sandbox for root
 		options = append(options, chromedp.NoSandbox)
 	}
@@ -42,10 +44,19 @@ type tab struct {
 	ctx context.Context
 }
 
-// open opens a tab with its own session storage. Errors of its scripts fail the test.
+// open opens a tab with its own cookies and session storage.
 func open(t *testing.T, browser context.Context, url string) *tab {
 	t.Helper()
-	ctx, cancel := chromedp.NewContext(browser, chromedp.WithNewBrowserContext())
+	b := newTab(t, browser, chromedp.WithNewBrowserContext())
+	b.run(chromedp.Navigate(url))
+	return b
+}
+
+// newTab opens an empty tab. Without options, it shares the cookies and connections of its parent.
+// Errors of its scripts fail the test.
+func newTab(t *testing.T, parent context.Context, options ...chromedp.ContextOption) *tab {
+	t.Helper()
+	ctx, cancel := chromedp.NewContext(parent, options...)
 	t.Cleanup(cancel)
 	b := &tab{t, ctx}
 	err := chromedp.Listen(ctx, func(event any) {
@@ -56,7 +67,6 @@ func open(t *testing.T, browser context.Context, url string) *tab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.run(chromedp.Navigate(url))
 	return b
 }
 
