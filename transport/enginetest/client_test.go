@@ -218,7 +218,7 @@ func (s *socket) monitor(events libzmq.Event) *libzmq.Socket {
 
 // TestPythonClient runs examples/python-client, if pyzmq is installed.
 func TestPythonClient(t *testing.T) {
-	python := findPython(t)
+	python := need.Pyzmq(t)
 	script, err := filepath.Abs("../../examples/python-client/client.py")
 	if err != nil {
 		t.Fatal(err)
@@ -261,15 +261,4 @@ func TestPythonClient(t *testing.T) {
 			t.Errorf("subscribe: %v, %q", err, &subscriber.Stdout)
 		}
 	})
-}
-
-// findPython returns a Python with pyzmq. Debian's may have it even if another one is first in $PATH.
-func findPython(t *testing.T) string {
-	for _, python := range []string{"python3", "/usr/bin/python3"} {
-		if exec.CommandContext(t.Context(), python, "-c", "import zmq").Run() == nil {
-			return python
-		}
-	}
-	need.Missing(t, "pyzmq", "python3-zmq")
-	return ""
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
@@ -32,7 +33,7 @@ for topic, body in node.subscribe(""):
 func TestPythonClientAcrossRestart(t *testing.T) {
 	long.Test(t)
 	endpoint := fmt.Sprint("tcp://127.0.0.1:", ports.Reserve(t))
-	cmd := exec.Command(findPython(t), "-Buc", callThenSubscribe, endpoint)
+	cmd := exec.Command(need.Pyzmq(t), "-Buc", callThenSubscribe, endpoint)
 	cmd.Dir = "../../examples/python-client"
 	python := process.Start(t, cmd)
 	python.AwaitLine(t, "expired")

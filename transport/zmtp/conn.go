@@ -82,6 +82,9 @@ func (c *conn) Run(s *peering.Session) error {
 	c.session = s
 	defer c.tcp.Close()
 	if err := c.handshakeInTime(); err != nil {
+		if !c.dialed && !c.closed.Load() {
+			c.engine.reportHandshake(c.tcp.RemoteAddr().String(), err)
+		}
 		return err
 	}
 	if c.closed.Load() {

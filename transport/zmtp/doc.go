@@ -8,4 +8,7 @@
 // With a cluster key all connections use CURVE (ZeroMQ RFC 26): everything is encrypted, and both sides prove
 // that they have their keys before any message is accepted. Before that, a connection uses at most 64 KiB and
 // lasts 5 seconds. The number of connections is limited, in total and per address.
+//
+// A node logs why it has rejected the handshake of a ZeroMQ client, with the remedy: once a minute for each host
+// and cause, and at most 20 times a minute. Other connections, such as health checks, cause no log message.
 package zmtp

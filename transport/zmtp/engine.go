@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/logbudget"
 	"github.com/kith-go/kith/internal/nilptr"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
@@ -54,6 +55,7 @@ type Engine struct {
 	listener net.Listener
 	limit    *connlimit.Limiter // of accepted connections
 	reserved reservations
+	reports  logbudget.Budget // of failed handshakes
 	work     sync.WaitGroup
 	closed   atomic.Bool
 }

@@ -86,6 +86,9 @@ func (r *reader) fill(n int) error {
 	return nil
 }
 
+// buffered returns the bytes that have not been consumed. They are valid until the next read.
+func (r *reader) buffered() []byte { return r.buf[r.begin:r.end] }
+
 func (r *reader) grow(n int) {
 	size := max(len(r.buf), minBuffer)
 	for size < n {

@@ -6,7 +6,15 @@ import (
 	"strings"
 )
 
-const greetingSize = 64
+// A greeting begins with a signature and the major version. libzmq sends the signature at once, and
+// the rest when it has read the other side's version.
+const (
+	signatureSize = 10
+	versionedSize = signatureSize + 1
+	greetingSize  = 64
+)
+
+var errNotZeroMQ = fmt.Errorf("%w: the program at the other end does not speak ZeroMQ", errProtocol)
 
 // Mechanisms of a greeting.
 const (
@@ -24,18 +32,60 @@ func appendGreeting(dst []byte, mechanism string, server bool) []byte {
 	return append(dst, greeting[:]...)
 }
 
-// checkGreeting checks the other side's greeting. ZMTP 3.0 and 3.1 differ only in subscriptions, which
-// nodes do not use.
+// greeting reads and checks the other side's greeting. It checks each part on arrival, because versions
+// before 3.0 have a shorter greeting.
+func (r *reader) greeting(mechanism string) error {
+	for _, size := range []int{signatureSize, versionedSize, greetingSize} {
+		if err := r.fill(size); err != nil {
+			return incompleteGreeting(r.buffered(), mechanism, err)
+		}
+		if err := checkGreeting(r.buffered()[:size], mechanism); err != nil {
+			return err
+		}
+	}
+	return r.skip(greetingSize)
+}
+
+// incompleteGreeting returns the error for a connection that has ended after these bytes. If libzmq reads
+// another mechanism than its own, it hangs up before it has sent more than its signature and version.
+func incompleteGreeting(begin []byte, mechanism string, cause error) error {
+	err := fmt.Errorf("the connection ended before a greeting: %w", cause)
+	if len(begin) < signatureSize || len(begin) > versionedSize || !hasUsualSignature(begin) {
+		return err
+	}
+	err = fmt.Errorf("the other end hung up in its greeting, as libzmq does if its mechanism is not %s: %w", mechanism, cause)
+	return &mismatchError{err, remedyForMechanism(mechanism)}
+}
+
+// hasUsualSignature is stricter than checkGreeting, which one of 512 random texts passes.
+func hasUsualSignature(greeting []byte) bool { return greeting[0] == 0xff && greeting[9] == 0x7f }
+
+// checkGreeting checks the other side's greeting, or a beginning that includes the signature. ZMTP 3.0
+// and 3.1 differ only in subscriptions, which nodes do not use.
 func checkGreeting(greeting []byte, mechanism string) error {
 	if greeting[0] != 0xff || greeting[9]&1 == 0 {
-		return fmt.Errorf("%w: the program at the other end does not speak ZeroMQ", errProtocol)
+		return errNotZeroMQ
 	}
-	if greeting[10] < 3 {
-		return fmt.Errorf("%w: ZMTP version %d is not supported", errProtocol, greeting[10])
+
+	err := checkVersionAndMechanism(greeting, mechanism)
+	if err != nil && !hasUsualSignature(greeting) {
+		return errNotZeroMQ
 	}
+	return err
+}
+
+func checkVersionAndMechanism(greeting []byte, mechanism string) error {
+	if len(greeting) >= versionedSize && greeting[signatureSize] < 3 {
+		return &mismatchError{fmt.Errorf("%w: the other end uses ZMTP 2.0 or earlier, which is not supported", errProtocol), useVersion3}
+	}
+	if len(greeting) < greetingSize {
+		return nil
+	}
+
 	if theirs := strings.TrimRight(string(greeting[12:32]), "\x00"); theirs != mechanism {
-		return fmt.Errorf("%w: the other end uses the mechanism %.20q instead of %s; both ends need a cluster key, or none",
+		err := fmt.Errorf("%w: the other end uses the mechanism %.20q instead of %s; both ends need a cluster key, or none",
 			errProtocol, theirs, mechanism)
+		return &mismatchError{err, remedyForMechanism(mechanism)}
 	}
 	return nil
 }
@@ -93,7 +143,7 @@ func checkMetadata(metadata []byte, socketType string) error {
 	case value == typeRouter, value == typeDealer, value == "REQ" && socketType == typeRouter, value == "REP" && socketType == typeDealer:
 		return nil
 	}
-	return fmt.Errorf("%w: a %.20s socket cannot connect to a %s", errProtocol, value, socketType)
+	return &mismatchError{fmt.Errorf("%w: a %.20s socket cannot connect to a %s", errProtocol, value, socketType), useDealer}
 }
 
 // errorOf returns the error that an ERROR command reports.

@@ -3,6 +3,8 @@ package zmtp
 import (
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/fips"
@@ -47,14 +49,11 @@ func (c *conn) handshake() error {
 	if c.dialed {
 		socketType = typeDealer
 	}
-	if _, err := c.tcp.Write(appendGreeting(nil, mechanism, !c.dialed)); err != nil {
+	if err := c.greet(mechanism); err != nil {
 		return err
 	}
-	greeting, err := c.in.take(greetingSize)
+	err := c.in.greeting(mechanism)
 	if err != nil {
-		return fmt.Errorf("the connection ended before a greeting: %w", err)
-	}
-	if err := checkGreeting(greeting, mechanism); err != nil {
 		return err
 	}
 	var metadata []byte
@@ -76,6 +75,26 @@ func (c *conn) handshake() error {
 	theirs, _ := property(metadata, "Socket-Type")
 	c.session.SetSocketType(theirs)
 	return nil
+}
+
+// greetingDelay is the longest time that an accepted connection waits for the other end to begin.
+const greetingDelay = 80 * time.Millisecond
+
+// greet sends this side's greeting. An accepted connection lets the other end begin: if libzmq first reads
+// a greeting with another mechanism, it hangs up without a byte, and looks like a health check. Nodes
+// and libzmq begin at once, so only a client that waits for the greeting is delayed.
+func (c *conn) greet(mechanism string) error {
+	send := sync.OnceValue(func() error {
+		_, err := c.tcp.Write(appendGreeting(nil, mechanism, !c.dialed))
+		return err
+	})
+
+	if !c.dialed {
+		timer := time.AfterFunc(greetingDelay, func() { _ = send() })
+		_ = c.in.fill(1) // the next read fails, too
+		timer.Stop()
+	}
+	return send() // waits for the timer's call, and has its result
 }
 
 // exchange sends a command, if any, and returns the content of the one that follows.
@@ -137,7 +156,7 @@ func (c *conn) curveServer() (metadata []byte, err error) {
 		}
 	}
 	if err != nil {
-		return nil, err
+		return nil, explainBox(err, "the other end has a wrong server key", useServerKey)
 	}
 	initiate, err := c.exchange(welcome, "INITIATE")
 	if err != nil {
@@ -145,7 +164,7 @@ func (c *conn) curveServer() (metadata []byte, err error) {
 	}
 	client, metadata, err := server.initiated(initiate)
 	if err != nil {
-		return nil, err
+		return nil, explainBox(err, "the other end's public key does not match its secret key", useOwnKeyPair)
 	}
 	if !c.session.Authenticate(client) {
 		c.engine.node.Rejected(client, c.tcp.RemoteAddr().String())

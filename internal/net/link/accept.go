@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
@@ -319,36 +318,13 @@ func growBuffer(udp net.PacketConn) {
 	}
 }
 
-// throttle limits the log messages that unauthenticated clients can cause: each at most once a minute,
-// and reportsPerMinute in total.
-type throttle struct {
-	mu     sync.Mutex // guards the fields below
-	since  time.Time
-	logged map[string]bool // in the minute since then
-}
-
-const reportsPerMinute = 20
-
-func (t *throttle) allow(key string, now time.Time) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.logged == nil || now.Sub(t.since) >= time.Minute {
-		t.since, t.logged = now, make(map[string]bool)
-	}
-	if t.logged[key] || len(t.logged) >= reportsPerMinute {
-		return false
-	}
-	t.logged[key] = true
-	return true
-}
-
 func (l *Link) report(level slog.Level, from, msg string, err error) {
 	key := msg + from
 	if p, ok := errors.AsType[*PeerError](err); ok {
 		host, _, _ := net.SplitHostPort(p.Addr)
 		key += host + kind(p.Err)
 	}
-	if !l.reports.allow(key, time.Now()) {
+	if !l.reports.Allow(key, time.Now()) {
 		level = slog.LevelDebug
 	}
 	l.log.Log(context.Background(), level, msg, "error", err)

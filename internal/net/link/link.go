@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/logbudget"
 )
 
 // Network opens sockets; kith.Network documents it.
@@ -91,7 +92,7 @@ type Link struct {
 	tcp     net.Listener
 	udp     net.PacketConn
 	log     *slog.Logger
-	reports throttle
+	reports logbudget.Budget
 	old     oldNodes
 	slow    slowParties
 	book    *AddressBook

@@ -22,6 +22,20 @@ func Program(t testing.TB, name, debianPackage string) string {
 	return path
 }
 
+// Pyzmq returns a Python that has pyzmq, or ends the test as in [Missing]. Debian's Python may have
+// it even if another one is first in PATH.
+func Pyzmq(t testing.TB) string {
+	t.Helper()
+	long.Test(t)
+	for _, python := range []string{"python3", "/usr/bin/python3"} {
+		if exec.CommandContext(t.Context(), python, "-c", "import zmq").Run() == nil {
+			return python
+		}
+	}
+	Missing(t, "pyzmq", "python3-zmq")
+	return ""
+}
+
 // Missing ends the test because what is not installed. Call it from the test's goroutine.
 func Missing(t testing.TB, what, debianPackage string) {
 	t.Helper()

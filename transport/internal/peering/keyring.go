@@ -162,7 +162,8 @@ func (r *keyring) reject(key []byte, from string) {
 // warn logs a key that was rejected warnAfter ago, unless its node has joined or left since.
 func (r *keyring) warn(log *slog.Logger) {
 	if from, found := r.takeStranger(); found {
-		log.Warn("rejected unknown key on the message port", "from", from, "note", "suppressing repeats for 1m")
+		log.Warn("rejected unknown key on the message port", "from", from,
+			"remedy", "name a client in Config.Messages.Clients (--message-client), and a node in the peers list", "note", "suppressing repeats for 1m")
 	}
 }
 
