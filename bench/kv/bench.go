@@ -156,7 +156,7 @@ func (b *bench) fill(sys *harness.System, n int) error {
 	if err != nil {
 		return err
 	}
-	return sys.Worker(leader).Call(harness.FillTimeout, "fill", fillJob{Node: leader, Keys: n}, nil)
+	return sys.Worker(leader).Call(harness.FillTimeout, "fill", fillJob{Node: leader, Keys: n, Shuffle: b.shuffle}, nil)
 }
 
 // measureGrid measures all cases.

@@ -111,6 +111,6 @@ func (b *bench) collection(sys *harness.System, round int) error {
 			return err
 		}
 	}
-	b.report.AddMetric(collectionName, "ms", sys, harness.Milliseconds(used[1]-used[0]))
+	b.report.AddMetric(b.withOrder(collectionName), "ms", sys, harness.Milliseconds(used[1]-used[0]))
 	return nil
 }

@@ -89,6 +89,8 @@
 // server until it has caught up; and for kith the slowest put while the leader makes a snapshot, the CPU
 // time of a garbage collection in an idle follower, and the catch-up of a follower that has lost its state.
 // "puts among a million keys" need a -time of several seconds, so that the windows contain collections.
+// The keys are written in order, so neighbours are close in memory. With -shuffle they are written in
+// random order, as hashes are, which makes a collection slower.
 //
 // # Results
 //

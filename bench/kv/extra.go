@@ -59,6 +59,14 @@ func (b *bench) measureExtra() error {
 	return nil
 }
 
+// withOrder returns the name of a metric that depends on the order in which the keys were written.
+func (b *bench) withOrder(name string) string {
+	if b.shuffle {
+		return name + ", written in random order"
+	}
+	return name
+}
+
 // needsManyKeys reports whether a selected metric needs a million keys in sys.
 func (b *bench) needsManyKeys(sys *harness.System) bool {
 	return b.filter.MatchAny(memoryName, restartName) || len(b.putsAmongMillion(sys)) > 0 ||
@@ -128,7 +136,7 @@ func (b *bench) manyKeys(sys *harness.System) error {
 		return err
 	}
 	added := float64(b.million - keyCount) // the first keys existed before
-	b.report.AddMetric(memoryName, "MiB", sys, (after-before)/added*1e6/(1<<20))
+	b.report.AddMetric(b.withOrder(memoryName), "MiB", sys, (after-before)/added*1e6/(1<<20))
 
 	if sys.IsKith() && b.filter.MatchAny(snapshotName, stallName, baselineName) {
 		if err := b.snapshot(sys, leader); err != nil {

@@ -88,7 +88,10 @@ func (op operation) among(to conn, n int, name func(int) string) func(context.Co
 }
 
 // fillJob writes the first Keys keys through Node.
-type fillJob struct{ Node, Keys int }
+type fillJob struct {
+	Node, Keys int
+	Shuffle    bool // in random order
+}
 
 // Run returns only an error.
 func (f *fillJob) Run(ctx context.Context, c client) (any, error) {
@@ -97,6 +100,9 @@ func (f *fillJob) Run(ctx context.Context, c client) (any, error) {
 		return nil, err
 	}
 	keys, value := keyNames(f.Keys), make([]byte, valueSize)
+	if f.Shuffle {
+		rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	}
 	return nil, harness.Parallel(len(conns), len(keys), func(worker, i int) error {
 		return conns[worker].put(ctx, keys[i], value)
 	})

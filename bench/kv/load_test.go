@@ -142,7 +142,7 @@ func TestLoadTimesOut(t *testing.T) {
 func TestFill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(time.Millisecond)
-		if _, err := (&fillJob{Keys: 1000}).Run(t.Context(), f); err != nil {
+		if _, err := (&fillJob{Keys: 1000, Shuffle: true}).Run(t.Context(), f); err != nil {
 			t.Fatal(err)
 		}
 		for _, key := range keyNames(1000) {

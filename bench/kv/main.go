@@ -17,6 +17,7 @@ type options struct {
 	callers []int
 	extra   bool
 	million int
+	shuffle bool
 	against string
 	rate    float64
 }
@@ -26,6 +27,7 @@ func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("kv", flag.ContinueOnError)
 	flags.BoolVar(&o.extra, "extra", false, "also measure memory, collections, puts, snapshots and restarts with a million keys")
 	flags.IntVar(&o.million, "million", 1_000_000, "number of keys for -extra")
+	flags.BoolVar(&o.shuffle, "shuffle", false, "write the keys in random order, as a program with hashed keys does")
 	flags.StringVar(&o.against, "against", "", "also measure kith in another build of this benchmark, at this `path`")
 	flags.Float64Var(&o.rate, "rate", 500, "operations per second across zones")
 	var err error

@@ -40,6 +40,7 @@ var rivalNames = map[string]string{
 	"puts":       "fenced puts",
 	"request":    "`Request`",
 	"ring":       "ring",
+	"same-keys":  "puts of the same keys",
 	"sound":      "kith with sound disks",
 	"tcp":        "TCP",
 	"three":      "three voters alone",
@@ -68,9 +69,6 @@ var tables = []table{
 		{label: "linearizable reads at the leader", figure: "linearizable reads leader", callers: []int{64}, without: "nats"},
 		{label: "linearizable reads over HTTP", figure: "linearizable reads leader over HTTP", callers: []int{64}, without: "nats"},
 	}},
-	{"libraries", "kv", []string{"dragonboat", "hashicorp"}, []row{
-		{label: "puts at the leader", figure: "puts leader", callers: []int{16, 256}},
-	}},
 	{"key costs", "kv", []string{"etcd", "nats"}, []row{
 		{label: "leader killed to first write", figure: "leader killed to first write"},
 		{label: "a change reaches 99 % of 1,000 HTTP watchers", figure: watchersP99, without: "nats"},
@@ -82,19 +80,18 @@ var tables = []table{
 		{label: "calls that a rate limit allows", figure: allowedCalls, callers: []int{64}},
 		{label: "calls that it refuses, in a flood", figure: refusedCalls, callers: []int{64}, without: "redis"},
 		{label: sessionLoads, figure: sessionLoads, callers: []int{64}, without: "redis"},
-		{label: "the same with `IdleTimeout`, which writes", figure: "requests with IdleTimeout", callers: []int{64}},
+		{label: "the same with `IdleTimeout`, which writes", figure: sessionWrites, callers: []int{64}},
+		{label: "the same with `TouchAfter` in kith", figure: sessionTouches, callers: []int{64}},
 	}},
-	{"web costs", "web", []string{"redis-defaults"}, []row{
-		{label: "memory per client", figure: "memory per client"},
-		{label: "memory per session", figure: "memory per session"},
-		{label: "memory of 100,000 clients, divided by 10,000 clients", figure: clientsGrowth, without: "redis-defaults"},
-		{label: "the same for sessions", figure: sessionsGrowth, without: "redis-defaults"},
-		{label: "log entries per call, flood of one client", figure: floodOfOne, without: "redis-defaults"},
-		{label: "the same, flood of new clients", figure: floodOfMany, without: "redis-defaults"},
+	{"web costs", "web-memory", []string{"redis-defaults"}, []row{
+		{label: "each further client", figure: "memory of each further client"},
+		{label: "each further session", figure: "memory of each further session"},
+		{label: "fixed part, with clients", figure: "memory of clients, fixed part", without: "redis-defaults"},
+		{label: "fixed part, with sessions", figure: "memory of sessions, fixed part", without: "redis-defaults"},
 	}},
-	{"million", "million", nil, []row{
-		{label: "CPU time of a collection", figure: collectionCPU},
-		{label: "memory of a node", figure: "memory per million keys in one server"},
+	{"million", "shuffled", nil, []row{
+		{label: "CPU time of a collection", figure: collectionCPU + inRandomOrder},
+		{label: "memory of a node", figure: millionMemory + inRandomOrder},
 	}},
 	{"locks", "lock", []string{"etcd", "zookeeper"}, []row{
 		{label: "acquire and release, separate locks", figure: "acquire+release own lock", callers: []int{64}},
@@ -139,6 +136,16 @@ var tables = []table{
 	}},
 
 	// These are in bench/README.md.
+	{"libraries", "kv", []string{"dragonboat", "hashicorp"}, []row{
+		{label: "puts at the leader", figure: "puts leader", callers: []int{16, 256}},
+	}},
+	{"appends", "appends", []string{"puts", "same-keys"}, []row{
+		{label: "appends on many shards", figure: "appends on many shards", callers: []int{64}},
+	}},
+	{"floods", "web", nil, []row{
+		{label: "log entries per call, flood of one client", figure: floodOfOne},
+		{label: "the same, flood of new clients", figure: floodOfMany},
+	}},
 	{"slow disk", "zones", []string{"etcd"}, []row{
 		{label: "put at a follower, p50", figure: slowDiskPut},
 		{label: "read at a follower, p50", figure: slowDiskRead},
@@ -172,6 +179,8 @@ const (
 	allowedCalls   = "allowed calls"
 	refusedCalls   = "refused calls"
 	sessionLoads   = "requests that load a session"
+	sessionWrites  = "requests with IdleTimeout"
+	sessionTouches = "requests with IdleTimeout and TouchAfter"
 	floodOfOne     = "log entries per call in a flood of one client"
 	floodOfMany    = "log entries per call in a flood of new clients"
 	clientsGrowth  = "memory of ten times the clients, growth"
@@ -195,6 +204,8 @@ const (
 
 	millionPuts    = "puts among a million keys"
 	collectionCPU  = "CPU of a collection with a million keys"
+	millionMemory  = "memory per million keys in one server"
+	inRandomOrder  = ", written in random order"
 	putAllocations = "allocations of a put in three nodes"
 	watchersP99    = "change to 99 % of 1000 watchers of its key over HTTP"
 	watchersMemory = "memory of a write of 1 MB with 200 paused watchers over HTTP"
@@ -224,6 +235,7 @@ var targets = []target{
 	{"redis-defaults", refusedCalls, []int{64}, []float64{10}},
 	{"redis", allowedCalls, []int{64}, []float64{2}},
 	{"redis-defaults", sessionLoads, []int{64}, []float64{1}},
+	{"redis-defaults", sessionTouches, []int{64}, []float64{1.2}},
 	{"dragonboat", "puts leader", []int{256}, []float64{1.15}},
 	{"baseline", millionPuts, []int{64}, []float64{1.3}},
 	{"baseline", collectionCPU, nil, []float64{1.5}},

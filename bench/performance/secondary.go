@@ -34,7 +34,7 @@ var secondary = []table{
 	{"", "million", []string{"baseline"}, []row{
 		{figure: millionPuts, callers: []int{64}},
 		{figure: collectionCPU},
-		{figure: "memory per million keys in one server"},
+		{figure: millionMemory},
 		{figure: "catch-up of an empty server with a million keys"},
 		{figure: putAllocations},
 	}},
@@ -48,7 +48,12 @@ var secondary = []table{
 		{figure: allowedCalls, callers: []int{64}},
 		{figure: refusedCalls, callers: []int{64}},
 		{figure: sessionLoads, callers: []int{64}},
-		{figure: "requests with IdleTimeout", callers: []int{64}},
+		{figure: sessionWrites, callers: []int{64}},
+		{figure: sessionTouches, callers: []int{64}},
+	}},
+	{"", "web-memory", nil, []row{
+		{figure: clientsGrowth},
+		{figure: sessionsGrowth},
 	}},
 	{"", "zones", []string{"etcd", "dragonboat", "limit"}, []row{
 		{figure: "zones: put p50 at the leader"},
@@ -185,11 +190,10 @@ var secondary = []table{
 		{figure: lateFailures},
 		{figure: "bad release, failed calls"},
 	}},
-	{"", "state", []string{"puts"}, []row{
+	{"", "appends", []string{"puts"}, []row{
 		{figure: "appends", callers: []int{64}},
-		{figure: "appends on many shards", callers: []int{64}},
 	}},
-	{"", "state", []string{"plain"}, []row{
+	{"", "appends", []string{"plain"}, []row{
 		{figure: "appends with results and request IDs", callers: []int{64}},
 	}},
 	{"", "forward", []string{"bare"}, []row{

@@ -30,11 +30,13 @@ func (b *bench) appendRates(sys *harness.System, c *cluster) error {
 	}
 
 	puts, plain := &harness.System{Name: "puts"}, &harness.System{Name: "plain"}
+	sameKeys := &harness.System{Name: "same-keys"}
 	return b.measureAppends([]appendCase{
 		{appendsName, sys, c, appendJob{}},
 		{appendsName, puts, c, appendJob{Puts: true}},
 		{spreadName, sys, c, appendJob{Spread: true}},
 		{spreadName, puts, c, appendJob{Spread: true, Puts: true}},
+		{spreadName, sameKeys, c, appendJob{Spread: true, Puts: true, SameKeys: true}},
 		{requestsName, sys, c, appendJob{Requests: true}},
 		{requestsName, plain, c, appendJob{}},
 	})

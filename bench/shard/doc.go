@@ -50,10 +50,13 @@
 //
 // In "appends" 64 callers in one worker replace items of 120 bytes through the journal of one shard, and in
 // "appends on many shards" each through another shard. The rival "puts" writes the JSON of the same
-// items with kv.IfHeld, each caller to a key of its own. In "appends with results and request IDs" they
-// call one machine, with a random ID for each event; the rival "plain" is "appends". The worker
-// is not the Raft leader. With -against, the only rival is "baseline": the same appends in a cluster
-// of another build of this benchmark. Both clusters take turns.
+// items with kv.IfHeld, each caller to a key of its own. The rival "same-keys" puts the keys that a
+// journal writes: a new one for each event, and a snapshot of 10 KiB in place of every 64.
+//
+// In "appends with results and request IDs" the callers call one machine, with a random ID for each
+// event; the rival "plain" is "appends". The worker is not the Raft leader. With -against, the only
+// rival is "baseline": the same appends in a cluster of another build of this benchmark. Both clusters
+// take turns.
 //
 // # A bad release
 //

@@ -52,12 +52,13 @@ type appendJob struct {
 	Loop     harness.Loop
 	Spread   bool // the callers use different shards, as far as the worker has them
 	Puts     bool
+	SameKeys bool // the puts write the keys that a journal would, not one key for each caller
 	Requests bool // each event has a request ID and a result
 }
 
 // ProfileName implements harness.Profiled.
 func (j *appendJob) ProfileName() string {
-	return fmt.Sprintf("append-spread=%t-puts=%t-requests=%t", j.Spread, j.Puts, j.Requests)
+	return fmt.Sprintf("append-spread=%t-puts=%t-same-keys=%t-requests=%t", j.Spread, j.Puts, j.SameKeys, j.Requests)
 }
 
 func (j *appendJob) Run(ctx context.Context, worker *worker) (any, error) {
@@ -76,6 +77,7 @@ func (j *appendJob) Run(ctx context.Context, worker *worker) (any, error) {
 
 	return j.Loop.Run(ctx, func(caller int) func(context.Context) error {
 		s, key, event := owned[caller%len(owned)], "puts/"+strconv.Itoa(caller), nthItem(caller)
+		journal := journalKeys{store: w.node.KV(), shard: s.shard, prefix: fmt.Sprintf("puts/journals/bench/1024/%d/", caller)}
 		return func(ctx context.Context) error {
 			event.Version++
 			if !j.Puts {
@@ -83,9 +85,13 @@ func (j *appendJob) Run(ctx context.Context, worker *worker) (any, error) {
 			}
 
 			value, err := json.Marshal(event)
-			if err == nil {
-				_, err = w.node.KV().Set(ctx, key, value, kv.IfHeld(s.shard))
+			if err != nil {
+				return err
 			}
+			if j.SameKeys {
+				return journal.put(ctx, value)
+			}
+			_, err = w.node.KV().Set(ctx, key, value, kv.IfHeld(s.shard))
 			return err
 		}
 	})

@@ -20,6 +20,7 @@ func TestSmoke(t *testing.T) {
 		`takeover with state: kith \S+ ms etcd \S+ ms ratio \S+`,
 		`appends c=64: kith \d+/s puts \d+/s ratio \S+`,
 		`appends on many shards c=64: kith \d+/s puts \d+/s ratio \S+`,
+		`appends on many shards c=64: kith \d+/s same-keys \d+/s ratio \S+`,
 		`appends with results and request IDs c=64: kith \d+/s plain \d+/s ratio \S+`,
 		`bad release, failed calls after 10 s: kith \d+ etcd \d+ ratio \S+`,
 		`calls by key c=64: kith \d+/s request \d+/s ratio \S+`,

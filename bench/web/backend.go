@@ -44,7 +44,8 @@ type backend interface {
 	harness.Prober
 	// limiter returns a limiter that allows each client this many calls in an hour.
 	limiter(name string, calls int) (allowFunc, error)
-	sessions() scs.CtxStore
+	// sessions returns the store of sessions. With touchAfter, kith's has the option TouchAfter.
+	sessions(touchAfter bool) scs.CtxStore
 	// memory returns the bytes that the server uses.
 	memory(ctx context.Context) (float64, error)
 }
@@ -55,7 +56,7 @@ type allowFunc func(ctx context.Context, client string) (bool, error)
 // kithBackend is a node whose callers run in the same process.
 type kithBackend struct {
 	*servers.KithNode
-	store *kithscs.Store
+	store, touchingStore *kithscs.Store
 }
 
 func startKith(ctx context.Context, s harness.Spec) (backend, func(), error) {
@@ -72,7 +73,11 @@ func startKith(ctx context.Context, s harness.Spec) (backend, func(), error) {
 	if err != nil {
 		return nil, nil, errors.Join(err, node.Close())
 	}
-	return &kithBackend{node, store}, func() { node.Close() }, nil
+	touchingStore, err := kithscs.New(node.Node, keyring, kithscs.TouchAfter(time.Minute))
+	if err != nil {
+		return nil, nil, errors.Join(err, node.Close())
+	}
+	return &kithBackend{node, store, touchingStore}, func() { node.Close() }, nil
 }
 
 // Probe implements [harness.Prober]. Its Add raises the feature level before any measurement.
@@ -82,14 +87,19 @@ func (b *kithBackend) Probe(ctx context.Context, _ int) error {
 }
 
 func (b *kithBackend) limiter(name string, calls int) (allowFunc, error) {
-	limiter, err := ratelimit.New(b.Node, name, ratelimit.Limit{Calls: calls, Per: time.Hour, Clients: 10 * population})
+	limiter, err := ratelimit.New(b.Node, name, ratelimit.Limit{Calls: calls, Per: time.Hour, Clients: mostItems})
 	return func(ctx context.Context, client string) (bool, error) {
 		result, err := limiter.Allow(ctx, client)
 		return result.Allowed, err
 	}, err
 }
 
-func (b *kithBackend) sessions() scs.CtxStore { return b.store }
+func (b *kithBackend) sessions(touchAfter bool) scs.CtxStore {
+	if touchAfter {
+		return b.touchingStore
+	}
+	return b.store
+}
 
 func (*kithBackend) memory(context.Context) (float64, error) {
 	runtime.GC()
@@ -115,7 +125,7 @@ func (b redisBackend) limiter(name string, calls int) (allowFunc, error) {
 	}, nil
 }
 
-func (b redisBackend) sessions() scs.CtxStore { return goredisstore.New(b.Primary) }
+func (b redisBackend) sessions(bool) scs.CtxStore { return goredisstore.New(b.Primary) }
 
 func (b redisBackend) memory(ctx context.Context) (float64, error) {
 	info := b.Primary.InfoMap(ctx, "memory")

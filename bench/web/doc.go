@@ -20,6 +20,9 @@
 //   - "allowed calls" come from 10,000 random clients, which never reach their limit.
 //   - "requests that load a session" pass through scs's LoadAndSave, without a socket, with the cookie
 //     of one of 10,000 sessions. With IdleTimeout, each also writes its session. Only kith encrypts.
+//   - With "TouchAfter", kith's store has that option, set to a minute, so it writes each session at
+//     most once in that time. Redis's store has no such option, and writes on each request. A session
+//     has one value. With several, kith often has to decode it twice more, and gains less.
 //
 // # Floods
 //
@@ -29,9 +32,10 @@
 //
 // # Memory
 //
-// A new cluster gets 10,000 clients or sessions, and then 100,000. The result is the growth of the
-// leader's live heap, which includes its history and its recent log, or of the used_memory of Redis's
-// primary. "growth" divides the total at the second size by the total at the first.
+// A new cluster gets 500,000 clients or sessions, in ten steps. After each, the benchmark reads the
+// leader's live heap, or the used_memory of Redis's primary, and fits a line to the readings from the
+// second step on. Its slope is the memory "of each further" item. Its "fixed part" is mostly kith's
+// history and recent log, which stop growing. "growth" divides the last reading by the first.
 //
 // With -profile, each job writes a CPU profile.
 package main

@@ -21,14 +21,17 @@ import (
 type operation string
 
 const (
-	refusedCalls  operation = "refused calls"
-	allowedCalls  operation = "allowed calls"
-	sessionLoads  operation = "requests that load a session"
-	sessionWrites operation = "requests with IdleTimeout"
+	refusedCalls   operation = "refused calls"
+	allowedCalls   operation = "allowed calls"
+	sessionLoads   operation = "requests that load a session"
+	sessionWrites  operation = "requests with IdleTimeout"
+	sessionTouches operation = "requests with IdleTimeout and TouchAfter"
 )
 
 // writes reports whether the operation depends on a system's durability.
-func (op operation) writes() bool { return op == allowedCalls || op == sessionWrites }
+func (op operation) writes() bool {
+	return op == allowedCalls || op == sessionWrites || op == sessionTouches
+}
 
 // loadJob is a closed loop in which each caller does Op.
 type loadJob struct {
@@ -48,9 +51,11 @@ func (j *loadJob) Run(ctx context.Context, b backend) (_ any, err error) {
 	case allowedCalls:
 		do, err = admission(b)
 	case sessionLoads:
-		do = request(b, 0)
+		do = request(b.sessions(false), 0)
 	case sessionWrites:
-		do = request(b, time.Hour)
+		do = request(b.sessions(false), time.Hour)
+	case sessionTouches:
+		do = request(b.sessions(true), time.Hour)
 	default:
 		err = fmt.Errorf("unknown operation %q", j.Op)
 	}
@@ -87,9 +92,9 @@ func admission(b backend) (func(context.Context) error, error) {
 }
 
 // request returns a function that serves a request of a random session.
-func request(b backend, idleTimeout time.Duration) func(context.Context) error {
+func request(store scs.Store, idleTimeout time.Duration) func(context.Context) error {
 	sessions := *defaultSessions
-	sessions.Store, sessions.IdleTimeout = b.sessions(), idleTimeout
+	sessions.Store, sessions.IdleTimeout = store, idleTimeout
 	handler := sessions.LoadAndSave(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if sessions.GetString(r.Context(), "user") == "" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -131,7 +136,7 @@ func (j *fillJob) Run(ctx context.Context, b backend) (any, error) {
 		return nil, err
 	}
 
-	store, expiry := b.sessions(), time.Now().Add(24*time.Hour).UTC()
+	store, expiry := b.sessions(false), time.Now().Add(24*time.Hour).UTC()
 	data, err := defaultSessions.Codec.Encode(expiry, map[string]any{"user": "alice@example.com"})
 	if err != nil {
 		return nil, err

@@ -16,6 +16,8 @@ const (
 	callers = 64
 	// population is the number of clients, and of sessions, in the closed loops.
 	population = 10_000
+	// mostItems is the number of clients, and of sessions, whose memory is measured by default.
+	mostItems = 500_000
 
 	kithName = "kith"
 	// followerName is the rival that stands for kith with its callers at a follower.
@@ -42,7 +44,7 @@ func rateName(c harness.Case, _ string) string { return fmt.Sprint(c.Op, " c=", 
 func run(ctx context.Context, args []string) (err error) {
 	b := &bench{report: harness.NewReport(rateName)}
 	flags := flag.NewFlagSet("web", flag.ContinueOnError)
-	flags.IntVar(&b.items, "items", 10*population, "`number` of clients and of sessions whose memory is measured")
+	flags.IntVar(&b.items, "items", mostItems, "`number` of clients and of sessions whose memory is measured")
 	b.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    []string{kithName, redisserver.Durable, redisserver.Defaults},
 		KillTarget: "nothing",
@@ -52,8 +54,8 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	if b.items < 10 || b.items > 10*population {
-		return fmt.Errorf("-items must be between 10 and %d", 10*population)
+	if b.items < 10 || b.items > mostItems {
+		return fmt.Errorf("-items must be between 10 and %d", mostItems)
 	}
 
 	b.filter = harness.Filter{Only: b.Only, Name: rateName}

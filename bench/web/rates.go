@@ -11,7 +11,8 @@ import (
 
 // measureRates compares the systems in closed loops.
 func (b *bench) measureRates() error {
-	operations := slices.DeleteFunc([]operation{refusedCalls, allowedCalls, sessionLoads, sessionWrites}, func(op operation) bool {
+	all := []operation{refusedCalls, allowedCalls, sessionLoads, sessionWrites, sessionTouches}
+	operations := slices.DeleteFunc(all, func(op operation) bool {
 		return !b.filter.Match(rateName(harness.Case{Op: string(op), Callers: callers}, ""))
 	})
 	if len(operations) == 0 {

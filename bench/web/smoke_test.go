@@ -23,6 +23,8 @@ func TestSmoke(t *testing.T) {
 		`allowed calls c=64: kith \d+/s follower \d+/s ratio \S+`,
 		`requests that load a session c=64: kith \d+/s follower \d+/s ratio \S+`,
 		`requests with IdleTimeout c=64: kith \d+/s follower \d+/s ratio \S+`,
+		`requests with IdleTimeout and TouchAfter c=64: kith \d+/s follower \d+/s ratio \S+`,
+		`memory of clients, fixed part: kith \S+ MiB`,
 		`log entries per call in a flood of one client: kith 0\.\d+`,
 		`log entries per call in a flood of new clients: kith 0\.\d+`,
 		`memory of ten times the clients, growth: kith \S+`,
@@ -38,8 +40,9 @@ func TestSmoke(t *testing.T) {
 			`allowed calls c=64: kith \d+/s redis \d+/s ratio \S+`,
 			`requests that load a session c=64: kith \d+/s redis-defaults \d+/s ratio \S+`,
 			`requests with IdleTimeout c=64: kith \d+/s redis \d+/s ratio \S+`,
-			`memory per client: kith \d+ bytes redis-defaults \S+ bytes ratio \S+`,
-			`memory per session: kith \d+ bytes redis-defaults \S+ bytes ratio \S+`,
+			`requests with IdleTimeout and TouchAfter c=64: kith \d+/s redis-defaults \d+/s ratio \S+`,
+			`memory of each further client: kith \d+ bytes redis-defaults \S+ bytes ratio \S+`,
+			`memory of each further session: kith \d+ bytes redis-defaults \S+ bytes ratio \S+`,
 		)
 	}
 	smoke.Run(t, args, figures)
