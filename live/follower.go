@@ -103,7 +103,7 @@ func (w *follower) watch(ctx context.Context, after kv.Revision) error {
 func (w *follower) apply(c kv.Change) {
 	records, err := w.feed.codec.Decode(c.Value)
 	isNew := c.Revision > w.initial
-	if err != nil && isNew {
+	if err != nil && isNew && len(c.Value) > 0 {
 		w.feed.reports.report(unreadableValue, err)
 	}
 

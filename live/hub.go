@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"unicode/utf8"
 
@@ -125,11 +126,19 @@ func (h *Hub) Commit(ctx context.Context, txn *kv.Transaction, events ...Event) 
 //
 // Call it after you have ended a session or changed a user's rights. It is a write: it blocks and
 // fails as [Hub.Publish] does, so do not let anonymous requests cause it. A retry is harmless.
+//
+// It also works if the cluster's quota is full. All of the hub's streams may then end and reload.
 func (h *Hub) Disconnect(ctx context.Context, topics ...string) error {
 	if len(topics) == 0 {
 		return nil
 	}
-	return h.write(ctx, "disconnect", []record{{kind: disconnectRecord, Event: Event{Topics: topics}}})
+
+	err := h.write(ctx, "disconnect", []record{{kind: disconnectRecord, Event: Event{Topics: topics}}})
+	if errors.Is(err, kv.ErrQuota) {
+		_, err = h.store.Set(ctx, h.key, nil) // an empty value needs no room, and ends all streams
+		return outcome.With("disconnect", h.name, err, outcome.NotDone)
+	}
+	return err
 }
 
 // write stores records as the next value of the hub's key.

@@ -15,7 +15,8 @@ import (
 //	record = kind (1 byte) | number of topics (uvarint) | topic... | name | data
 //
 // A topic, a name and data are each a length (uvarint) and that many bytes. A replica that does not
-// know the version or a kind ends its streams, which then reload.
+// know the version or a kind ends its streams, which then reload. An empty value, which is never
+// encrypted, has that effect on purpose.
 const formatVersion = 1
 
 type recordKind byte

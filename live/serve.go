@@ -45,7 +45,9 @@ type Stream struct {
 // lastEventId. It has the event "heartbeat" every 15 s. Opening it takes one read of the cluster.
 //
 // The browser reconnects when its stream ends. That happens:
-//   - when the request's context ends, and at [Hub.Disconnect];
+//   - when the request's context ends;
+//   - at [Hub.Disconnect], and after a reload that comes within 10 s of one, because your handler may
+//     have checked the session just before it;
 //   - when the server's Shutdown begins, or the node ends;
 //   - after about 7 s without a majority, so that the browser moves to another replica;
 //   - when the browser has read nothing for about 30 s, or is behind by more than the hub remembers;

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/live"
@@ -32,7 +33,7 @@ var home = netip.MustParseAddr("10.1.0.1")
 type siteOptions struct {
 	cluster kithtest.Options
 	hub     func(replica string) []live.Option
-	handler func(s *site, hub *live.Hub, w http.ResponseWriter, r *http.Request)
+	handler func(s *site, node *kith.Node, hub *live.Hub, w http.ResponseWriter, r *http.Request)
 }
 
 // site is a cluster in virtual time, with a hub and an HTTP server on each replica.
@@ -112,7 +113,8 @@ func (s *site) serve(name string) {
 	if s.opts.hub != nil {
 		opts = s.opts.hub(name)
 	}
-	hub, err := live.New(s.Node(name), hubName, opts...)
+	node := s.Node(name)
+	hub, err := live.New(node, hubName, opts...)
 	s.must(err)
 
 	listener, err := s.web.Host(s.Addr(name)).Listen(s.ctx, ":80")
@@ -121,7 +123,7 @@ func (s *site) serve(name string) {
 	server := &http.Server{
 		ReadTimeout:  serverTimeout,
 		WriteTimeout: serverTimeout,
-		Handler:      http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.handle(hub, w, r) }),
+		Handler:      http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.handle(node, hub, w, r) }),
 	}
 	s.goroutines.Go(func() { server.Serve(listener) })
 
@@ -130,13 +132,13 @@ func (s *site) serve(name string) {
 	s.hubs[name], s.servers[name] = hub, server
 }
 
-func (s *site) handle(hub *live.Hub, w http.ResponseWriter, r *http.Request) {
+func (s *site) handle(node *kith.Node, hub *live.Hub, w http.ResponseWriter, r *http.Request) {
 	s.requests.Add(1)
 	s.handlers.Add(1)
 	defer s.handlers.Add(-1)
 
 	if s.opts.handler != nil {
-		s.opts.handler(s, hub, w, r)
+		s.opts.handler(s, node, hub, w, r)
 		return
 	}
 	hub.Serve(w, r, live.Stream{Topics: topicsOf(r)})

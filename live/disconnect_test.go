@@ -1,0 +1,158 @@
+package live_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/live"
+)
+
+const denied = "denied: "
+
+// session is the session of the user ann.
+type session struct {
+	ended atomic.Bool
+	// afterCheck runs between a successful check and Serve, unless it is nil.
+	afterCheck func(*site)
+}
+
+func (a *session) site() siteOptions {
+	return siteOptions{handler: func(s *site, _ *kith.Node, hub *live.Hub, w http.ResponseWriter, r *http.Request) {
+		var stream live.Stream
+		if !a.ended.Load() {
+			stream.Topics = []string{"ann", "news"}
+			if a.afterCheck != nil {
+				a.afterCheck(s)
+			}
+		}
+		hub.Serve(w, r, stream)
+	}}
+}
+
+// signOut ends the session, and then publishes an event that ann must not get.
+func (a *session) signOut(s *site) {
+	a.ended.Store(true)
+	hub := s.hub("alpha")
+	err := errors.Join(hub.Disconnect(s.ctx, "ann"), hub.Publish(s.ctx, live.Event{Topics: []string{"news"}, Data: "private"}))
+	if err != nil {
+		s.t.Error(err)
+	}
+}
+
+func TestSignOutEndsTheStreamForGood(t *testing.T) {
+	var ann session
+	runSite(t, ann.site(), func(s *site) {
+		b := s.open("bravo")
+		s.publish("alpha", "ann", "before")
+		ann.signOut(s)
+
+		time.Sleep(time.Minute)
+		s.expect(b, reload, "before", denied)
+		if n := s.requests.Load(); n != 2 || b.retry < 7*24*time.Hour {
+			s.t.Errorf("%d requests, and the next one in %v", n, b.retry)
+		}
+	})
+}
+
+func TestSignOutBetweenCheckAndServe(t *testing.T) {
+	tests := map[string]func(*site){
+		"remembered": func(*site) {},
+		"forgotten":  func(s *site) { s.overflowRing("busy") },
+		"key deleted": func(s *site) {
+			if _, err := s.Node("alpha").KV().Delete(s.ctx, hubKey); err != nil {
+				s.t.Error(err)
+			}
+		},
+	}
+	for name, then := range tests {
+		t.Run(name, func(t *testing.T) {
+			var ann session
+			ann.afterCheck = func(s *site) {
+				ann.signOut(s)
+				then(s)
+				time.Sleep(time.Second)
+			}
+			runSite(t, ann.site(), func(s *site) {
+				b := s.open("bravo")
+				s.publish("alpha", "news", "private too")
+				time.Sleep(2 * time.Second)
+				s.expect(b, reload, denied)
+			})
+		})
+	}
+}
+
+func TestSignOutBetweenCheckAndServeOfAReconnect(t *testing.T) {
+	var ann session
+	runSite(t, ann.site(), func(s *site) {
+		b := s.visited()
+		s.publish("alpha", "ann", "before")
+		ann.afterCheck = ann.signOut
+
+		s.keepOpen(b, "bravo")
+		time.Sleep(2 * time.Second)
+		s.expect(b, reload, "before", denied)
+	})
+}
+
+func TestAdmittedTabsMissNothingAtDisconnect(t *testing.T) {
+	runSite(t, siteOptions{}, func(s *site) {
+		ann, bob := s.open("bravo", "ann", "news"), s.open("bravo", "bob", "news")
+		s.must(s.hub("alpha").Disconnect(s.ctx, "ann", "eve"))
+		s.publish("alpha", "news", "1")
+
+		time.Sleep(time.Minute)
+		s.expect(ann, reload, "1")
+		s.expect(bob, reload, "1")
+		if n := s.requests.Load(); n != 3 {
+			s.t.Errorf("%d requests, want a second one only from ann", n)
+		}
+	})
+}
+
+func TestDisconnectWithFullQuota(t *testing.T) {
+	var ann session
+	runSite(t, ann.site(), func(s *site) {
+		b, node := s.open("bravo"), s.Node("alpha")
+		_, err := node.KV().Set(s.ctx, "filler", make([]byte, 1<<20))
+		s.must(err)
+		s.must(node.SetLimits(s.ctx, kith.Limits{StateBytes: 1 << 20}))
+		if err := s.hub("alpha").Publish(s.ctx, live.Event{Topics: []string{"t"}}); !errors.Is(err, kv.ErrQuota) {
+			s.t.Fatalf("the quota is not full: %v", err)
+		}
+
+		ann.ended.Store(true)
+		s.must(s.hub("alpha").Disconnect(s.ctx, "ann"))
+		time.Sleep(2 * time.Second)
+		s.expect(b, reload, denied)
+	})
+}
+
+func TestStreamsEndAfterFiveToTenMinutes(t *testing.T) {
+	long.Costly(t)
+	runSite(t, siteOptions{}, func(s *site) {
+		lifetimes := make(chan time.Duration, 30)
+		for i := range cap(lifetimes) {
+			s.goroutines.Go(func() { lifetimes <- s.visit(newTab(fmt.Sprint(i)), "alpha", time.Hour) })
+		}
+
+		different := make(map[time.Duration]bool)
+		for range cap(lifetimes) {
+			lifetime := <-lifetimes
+			different[lifetime.Round(time.Second)] = true
+			if lifetime < 5*time.Minute || lifetime > 10*time.Minute {
+				s.t.Errorf("a stream has ended after %v", lifetime)
+			}
+		}
+		if len(different) < 3 {
+			s.t.Errorf("the streams end together: %v", different)
+		}
+	})
+}

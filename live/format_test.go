@@ -1,0 +1,153 @@
+package live
+
+import (
+	"bytes"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/kith-go/kith/kv"
+)
+
+// storedValue is a value of version 1. Replicas of all later releases must read it.
+const storedValue = "\x01" +
+	"\x01\x02\x06user/7\x04news\x05order\x04paid" +
+	"\x01\x01\x01t\x00\x00" +
+	"\x02\x01\x06user/7\x00\x00"
+
+func TestStoredFormat(t *testing.T) {
+	want := []record{
+		{eventRecord, Event{Topics: []string{"user/7", "news"}, Name: "order", Data: "paid"}},
+		{eventRecord, Event{Topics: []string{"t"}}},
+		{disconnectRecord, Event{Topics: []string{"user/7"}}},
+	}
+	if got, err := (recordCodec{}).Decode([]byte(storedValue)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("decoded %+v, %v", got, err)
+	}
+	if got, err := (recordCodec{}).Encode(want); err != nil || string(got) != storedValue {
+		t.Errorf("encoded %q, %v", got, err)
+	}
+}
+
+var badValues = map[string]string{
+	"empty":           "",
+	"later version":   "\x02" + storedValue[1:],
+	"unknown kind":    "\x01\x03\x01\x01t\x00\x00",
+	"truncated":       storedValue[:len(storedValue)-1],
+	"huge length":     "\x01\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
+	"no topic":        "\x01\x01\x00\x00\x00",
+	"break in a name": "\x01\x01\x01\x01t\x02a\n\x00",
+	"too many events": "\x01" + strings.Repeat("\x01\x01\x01t\x00\x00", MaxEvents+2),
+}
+
+func TestBadValuesAreRejected(t *testing.T) {
+	for name, value := range badValues {
+		if records, err := (recordCodec{}).Decode([]byte(value)); err == nil {
+			t.Errorf("%s: got %d records", name, len(records))
+		}
+	}
+}
+
+// FuzzDecode checks that every accepted value survives a round trip, and gives exactly its events.
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(storedValue))
+	f.Add([]byte("\x01\x01\x01\x01t\x00\x0aa\r\n\rid: \n\n"))
+	for _, value := range badValues {
+		f.Add([]byte(value[:min(len(value), 100)]))
+	}
+
+	f.Fuzz(func(t *testing.T, value []byte) {
+		records, err := recordCodec{}.Decode(value)
+		if err != nil {
+			return
+		}
+
+		encoded, err := recordCodec{}.Encode(records)
+		if again, _ := (recordCodec{}).Decode(encoded); err != nil || !reflect.DeepEqual(again, records) {
+			t.Fatalf("%+v became %+v, %v", records, again, err)
+		}
+		for _, r := range records {
+			checkFrame(t, r.Name, r.Data)
+		}
+	})
+}
+
+// checkFrame compares the frame of an event with one that is built line by line.
+func checkFrame(t *testing.T, name, data string) {
+	var want strings.Builder
+	if name != "" {
+		want.WriteString("event: " + name + "\n")
+	}
+	for line := range strings.SplitSeq(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(data), "\n") {
+		want.WriteString("data: " + line + "\n")
+	}
+	want.WriteString("id: 7-1-")
+
+	got := newFrame(name, data, position{revision: 7, remaining: 1})
+	if string(got) != want.String() || strings.ContainsAny(name, "\r\n") {
+		t.Errorf("got %q, want %q", got, want.String())
+	}
+}
+
+// FuzzCutData checks that a state arrives the same, wherever its pieces end.
+func FuzzCutData(f *testing.F) {
+	f.Add("a\r\n\r\r\n\nb\r", uint8(0))
+	f.Add("a\r\n\r\r\n\nb\r", uint8(1))
+
+	f.Fuzz(func(t *testing.T, text string, size uint8) {
+		var got []byte
+		for rest := text; rest != ""; {
+			var piece string
+			piece, rest = cutData(rest, int(size)+1)
+			got = appendData(got, piece)
+		}
+		if want := appendData(nil, text); !bytes.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+// A change of the scope makes all browsers reload in the next deploy.
+func TestScope(t *testing.T) {
+	const want = "5ac37ceefc26f46b"
+	if got := newScope("cluster", "live/shop", []string{"a", "b"}); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+
+	for _, other := range []string{
+		newScope("another", "live/shop", []string{"a", "b"}),
+		newScope("cluster", "live/chat", []string{"a", "b"}),
+		newScope("cluster", "live/shop", []string{"ab"}),
+	} {
+		if other == want {
+			t.Error("two streams that differ have the same scope")
+		}
+	}
+}
+
+// FuzzParseID checks that an ID is accepted only if it is two numbers and the scope, and that each
+// position survives a round trip.
+func FuzzParseID(f *testing.F) {
+	const scope = "0123456789abcdef"
+	for _, numbers := range []string{"7-0", "7", "-", "7--1", "+7-0", "7-0-0", "7-65536", "18446744073709551616-0", "007-01"} {
+		f.Add(numbers+"-"+scope, uint64(7), uint16(0))
+	}
+	f.Add("7-0-fedcba9876543210", uint64(1<<64-1), uint16(1<<16-1))
+
+	f.Fuzz(func(t *testing.T, id string, revision uint64, remaining uint16) {
+		if p, ok := parseID(id, scope); ok {
+			got, want := strings.Split(id, "-"), strings.Split(string(appendPosition(nil, p))+scope, "-")
+			sameNumber := func(i int) bool {
+				return got[i] != "" && strings.TrimLeft(got[i], "0") == strings.TrimLeft(want[i], "0")
+			}
+			if len(got) != 3 || !sameNumber(0) || !sameNumber(1) || got[2] != scope {
+				t.Errorf("%q gives %+v", id, p)
+			}
+		}
+
+		want := position{revision: kv.Revision(revision), remaining: remaining}
+		if got, ok := parseID(string(appendPosition(nil, want))+scope, scope); !ok || got != want {
+			t.Errorf("%+v became %+v", want, got)
+		}
+	})
+}
