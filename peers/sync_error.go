@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
@@ -55,8 +54,11 @@ func (f *fetcher) proxyAdvice(req *http.Request) string {
 		return ""
 	}
 
-	name := strings.Replace(redact.URL(proxy.String()), redact.Mask+"@", "", 1)
-	return fmt.Sprintf("$%s_PROXY sends the request to the proxy %s: to bypass it, add %s to $NO_PROXY",
+	name := "the proxy " + proxy.Scheme + "://" + proxy.Host
+	if strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") { // the host is a part of the user and password
+		name = "a proxy whose password needs percent-encoding"
+	}
+	return fmt.Sprintf("$%s_PROXY sends the request to %s: to bypass it, add %s to $NO_PROXY",
 		strings.ToUpper(req.URL.Scheme), name, req.URL.Hostname())
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -97,6 +98,20 @@ func TestErrorNamesProxyOfEnvironment(t *testing.T) {
 	} {
 		if got := errorText(s.Once(t.Context())); !strings.Contains(got, "403") || strings.Contains(got, "proxy") {
 			t.Errorf("a request that has bypassed the proxy: %s", got)
+		}
+	}
+}
+
+// The parser takes such a user and the digits of its password for a host and a port.
+func TestMalformedProxyIsNotShown(t *testing.T) {
+	req := httptest.NewRequest(http.MethodGet, "http://list.test/", nil)
+	for _, password := range []string{"4711/hunter2", "4711?hunter2", "4711#hunter2"} {
+		proxy, err := url.Parse("http://ann.lee:" + password + "@proxy.test:3128")
+		must(t, err)
+
+		got := (&fetcher{proxy: http.ProxyURL(proxy)}).proxyAdvice(req)
+		if !strings.Contains(got, "percent-encoding") || strings.Contains(got, "4711") || strings.Contains(got, "hunter2") {
+			t.Error(got)
 		}
 	}
 }
