@@ -162,3 +162,38 @@ func TestCheckoutUsesOwnCode(t *testing.T) {
 		}
 	}
 }
+
+// TestTaggedModules releases the checkout under a later version, and installs it from the tags.
+func TestTaggedModules(t *testing.T) {
+	long.Test(t)
+	need.Program(t, "git", "git")
+	repository, complete := publish(t)
+	if !complete {
+		t.Skip("the history of the repository is missing")
+	}
+
+	const version = "0.999.0"
+	clone := newShell(t, t.TempDir(), "GIT_CONFIG_GLOBAL="+os.DevNull)
+	clone.run("git", "clone", "--shared", repository, ".")
+	changelog := readFile(t, clone.dir, "CHANGELOG.md") + "\n## " + version + "\n\nThis release is commit " + clone.run("git", "rev-parse", "HEAD") + ".\n"
+	must(t, os.WriteFile(filepath.Join(clone.dir, "CHANGELOG.md"), []byte(changelog), 0o644))
+	clone.run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--all", "--message=a release")
+	clone.run("make", "tags")
+	clone.run("git", "push", "--tags")
+
+	bin := t.TempDir()
+	user := newShell(t, t.TempDir(), userEnv(t, repository, bin)...)
+	user.run("go", "mod", "init", "example.com/hello")
+	for _, nested := range []string{"provider", "openstack", "contrib/otel", "contrib/certmagic", "contrib/grpc", "contrib/scs"} {
+		user.run("go", "get", module+"@v0.10.0")
+		user.run("go", "get", module+"/"+nested+"@latest")
+		if got := user.run("go", "list", "-m", "-f", "{{.Version}}", module); got != "v"+version {
+			t.Errorf("after adding %s, the program has kith %s", nested, got)
+		}
+	}
+	user.run("go", "build", module+"/contrib/scs")
+
+	user.run("go", "install", module+"/openstack/cmd/kith-openstack@latest")
+	built := user.run("go", "version", "-m", filepath.Join(bin, "kith-openstack"))
+	wantText(t, "the modules of kith-openstack", built, module+"\tv"+version)
+}
