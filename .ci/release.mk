@@ -10,10 +10,16 @@ LONG_REDIS_TESTS := TestKilledGateways|TestPowerLoss|TestBrokenConnections|TestR
 release-check: ## run the slow checks before a release; resumes
 	@.ci/release
 
+# The release of Go that builds the files of a release, and that "make vulncheck" examines. Raise it
+# to the newest patch before each release. RELEASE_GO=local selects the installed Go.
+RELEASE_GO ?= go1.26.12
+dist vulncheck: export GOTOOLCHAIN = $(RELEASE_GO)
+
 # The files of a release, in dist: archives, Debian packages, an OCI image and checksums.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 .PHONY: dist
 dist: ## build the files of a release
+	@$(GO) version || { echo "$(RELEASE_GO) could not be downloaded. \"make dist RELEASE_GO=local\" builds with the installed Go, which may have known vulnerabilities"; exit 1; }
 	@{ command -v zip && [ -d /usr/share/ca-certificates/mozilla ]; } >/dev/null || ./.ci/install zip ca-certificates || \
 		{ echo "zip or ca-certificates is missing and could not be installed"; exit 1; }
 	rm -rf dist
@@ -62,8 +68,8 @@ test-race: tools hosts-tools balancers ## run the long tests with the race detec
 test-newest-go: ## test with the newest Go
 	GOTOOLCHAIN=go1.27.5 $(MAKE) demo test seeds FROM=101 SEEDS=5
 
-# Asks Go's database of vulnerabilities about the modules that users install. Without a network it
-# reports that it has not run, which fails only with ONLINE=1.
+# Looks for known vulnerabilities in the modules that users install, and in the built command. ONLINE=1
+# requires Go's online database; see .ci/vulncheck.
 .PHONY: vulncheck
 vulncheck: ## look for known vulnerabilities
 	GO="$(GO)" .ci/vulncheck . $(PINNED)

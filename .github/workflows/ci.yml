@@ -37,7 +37,7 @@ jobs:
       # An entry never changes, so each week begins a new one. It does not grow beyond one build.
       - id: week
         run: echo "week=$(date +%G-%V)" >>"$GITHUB_OUTPUT"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             ~/.cache/go-build
@@ -60,7 +60,7 @@ jobs:
       - run: git config --system --add safe.directory '*'
       - run: make fresh-seeds SUITES='${{ matrix.suites }}'
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: failed seeds of ${{ matrix.suites }}
           path: bin/_artifacts

@@ -156,9 +156,9 @@ func TestEditDuringCheck(t *testing.T) {
 
 func TestCheckWithoutNetwork(t *testing.T) {
 	r := withFakeMake(t)
-	r.fake("govulncheck", noDatabase)
+	r.fake("go", "[ $1 = env ] || { echo dial tcp; exit 1; }")
 	r.write("bin/on-vulncheck", ".ci/vulncheck .")
-	r.run(0, check, "vulncheck not run: it needs Go's online database "+passed)
+	r.run(0, check, "vulncheck not run: it needs a module proxy "+passed)
 }
 
 func TestVariablesDoNotWeakenSteps(t *testing.T) {
