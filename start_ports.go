@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/api/detach"
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/node/broadcast"
@@ -25,7 +26,7 @@ func (n *Node) listen(ctx context.Context) error {
 	if err := n.listenForControl(ctx); err != nil {
 		return err
 	}
-	if err := n.listenForMessages(); err != nil {
+	if err := n.listenForMessages(duty.SetUpOf(ctx)); err != nil {
 		return err
 	}
 	n.router = messaging.NewRouter(n.messages, n.list, n.gossip, n.raft)
@@ -101,7 +102,7 @@ func (n *Node) handleStream(conn net.Conn, h link.Hello) {
 	}
 }
 
-func (n *Node) listenForMessages() error {
+func (n *Node) listenForMessages(setUp context.Context) error {
 	m := n.cfg.Messages
 	port := messaging.Port{Off: m.Off, Engine: m.Engine, Clients: m.Clients, Resolve: messaging.Resolver(n.link, n.list)}
 	if port.Engine == nil {
@@ -121,6 +122,7 @@ func (n *Node) listenForMessages() error {
 		Handlers:  slices.Clone(m.Handlers),
 		Callers:   m.Callers,
 		Outermost: func(h transport.Handler) transport.Handler { return n.passLate(scheduled.Wrap(h)) },
+		SetUp:     setUp,
 		Leader:    n.leaderOf,
 		RTT:       n.gossip.RTT,
 		Version:   Version,

@@ -131,6 +131,9 @@ func TimeLimit(d time.Duration) Option { return func(j *job) { j.timeLimit = d }
 func CatchUp(d time.Duration) Option { return func(j *job) { j.catchUp = d } }
 
 // Overlap makes calls also while earlier ones of the same job are in progress.
+//
+// A leader that drains, as in the stop of package replica, keeps the job until its calls have ended.
+// Of the fire times in that period, the next leader catches up only the latest.
 func Overlap() Option { return func(j *job) { j.overlap = true } }
 
 // Delay makes each call so long after its fire time, for example to spread jobs over a minute. Jobs

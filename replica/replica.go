@@ -40,6 +40,7 @@ type Replica struct {
 	endAccepting context.CancelFunc
 
 	endSetUp    func() bool // separates life from stopping, and reports whether life has not ended
+	dropEarly   func()      // makes the node drop messages that have no handler
 	reportReady func()      // lets /readyz and the status pass
 	forgetNode  func() bool // stops watching for the end of the node
 
@@ -58,12 +59,13 @@ type work struct {
 	servers            []*server
 }
 
-func newReplica(ctx context.Context, node *kith.Node, cfg Config) *Replica {
+func newReplica(ctx context.Context, node *kith.Node, cfg Config, dropEarly func()) *Replica {
 	r := &Replica{
-		cfg:     cfg,
-		node:    node,
-		host:    duty.HostOf(node.Context()),
-		stopped: make(chan struct{}),
+		cfg:       cfg,
+		node:      node,
+		host:      duty.HostOf(node.Context()),
+		dropEarly: dropEarly,
+		stopped:   make(chan struct{}),
 	}
 	r.log, r.logs = logqueue.Wrap(node.Logger())
 
@@ -114,6 +116,11 @@ func (r *Replica) Go(fn func(ctx context.Context) error) {
 // stop is closed after the linger. fn should then take no new work, finish the work that it has, and
 // return. The node waits [Config].StopTimeout for that before it leaves. ctx ends only after the node
 // has left, so pass it to the work. The result of fn counts as with [Replica.Go].
+//
+// For a call that waits for new work until a context ends, derive that context:
+//
+//	fetching, cancel := context.WithCancel(ctx)
+//	go func() { <-stop; cancel() }()
 func (r *Replica) Accept(fn func(ctx context.Context, stop <-chan struct{}) error) {
 	run := func(ctx context.Context) error { return fn(ctx, r.accepting.Done()) }
 	r.add("Accept", fn == nil, func(origin string) {
@@ -178,6 +185,7 @@ func (r *Replica) Wait() error {
 
 // runWork runs the work until there is a reason to stop, and then stops the replica.
 func (r *Replica) runWork() error {
+	r.dropEarly()
 	if !r.endSetUp() || !r.listen() {
 		return r.stop(work{}, 0)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/nilptr"
 	"github.com/kith-go/kith/internal/storage/apidir"
@@ -21,7 +22,8 @@ import (
 // for the program to return or call Wait. Otherwise ctx ends after the node has left.
 //
 // The set-up can begin before the cluster has formed. Calls that need a majority wait for it, as does
-// Node.Ready.
+// Node.Ready. With Run, messages from Node.Send that arrive before their handler is registered wait
+// for it until the set-up ends, up to 16,384 of them.
 type Program func(ctx context.Context, r *Replica) error
 
 var errNilProgram = errors.New("replica: the program is nil")
@@ -54,7 +56,9 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 		defer listener.Close()
 	}
 
-	node, err := kith.Start(ctx, cfg.Node)
+	setUp, dropEarly := context.WithCancel(context.Background())
+	defer dropEarly()
+	node, err := kith.Start(duty.WithSetUp(ctx, setUp), cfg.Node)
 	if err != nil {
 		if err = unlessEnded(ctx, err); err == nil && cfg.Node.Logger != nil {
 			logLast(cfg.Node.Logger, slog.LevelInfo, "stopped during the start", "cause", context.Cause(ctx))
@@ -62,7 +66,7 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 		return err
 	}
 
-	r := newReplica(ctx, node, cfg) // before the API, so that no probe passes early
+	r := newReplica(ctx, node, cfg, dropEarly) // before the API, so that no probe passes early
 	return r.run(func(ctx context.Context, r *Replica) (err error) {
 		if r.api, err = startAPI(ctx, node, cfg.API, listener); err != nil {
 			return err
@@ -98,7 +102,7 @@ func RunOn(ctx context.Context, node *kith.Node, cfg Config, program Program) er
 	if program == nil {
 		return errNilProgram
 	}
-	return newReplica(ctx, node, cfg).run(program)
+	return newReplica(ctx, node, cfg, func() {}).run(program)
 }
 
 // logLast logs a record while there may be no node, and waits a second at most for the logger.

@@ -126,6 +126,7 @@ type services struct {
 	revision  uint64        // of bySubject and closed
 	changed   chan struct{} // closed and replaced when they change
 	log       fifo[string]  // the subject of each of the latest revisions
+	early     earlyMessages
 }
 
 func (s *services) add(v *service) error {
@@ -147,6 +148,7 @@ func (s *services) add(v *service) error {
 	default:
 		s.bySubject[v.subject] = v
 		s.changedLocked(v.subject)
+		s.early.deliver(v)
 		return nil
 	}
 	return fmt.Errorf("handle %.100q: %w", v.subject, err)

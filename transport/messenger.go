@@ -38,6 +38,10 @@ type Config struct {
 	Callers  []CallerMiddleware
 	// Outermost, if not nil, wraps Handlers, except for calls by key. It is for the node itself.
 	Outermost Middleware
+	// SetUp, if not nil, ends when the program has registered its handlers. Until then, a message from
+	// Send that has no handler waits for one, within Limits.Inbound and up to 16,384 messages. It is
+	// for the node itself.
+	SetUp context.Context
 	// Leader returns the name of the peer that leads a group, for LeaderOf. Nil means that there are no groups.
 	Leader func(ctx context.Context, group string) (peer string, err error)
 	// RTT estimates the round trip to a peer, for Nearest; ok is false without an estimate. It must
@@ -216,6 +220,9 @@ func newMessenger(c Config) (*Messenger, error) {
 	m.connectToSelf()
 	if c.Disabled != nil {
 		return m, nil
+	}
+	if c.SetUp != nil {
+		m.holdEarly(c.SetUp)
 	}
 	err = c.Engine.Start(Setup{
 		Self:        m.self,

@@ -50,6 +50,12 @@ func (c *peerConn) serveRequest(h head, body []byte) error {
 		c.gotOneWay.note(c.m)
 	}
 	s := c.m.services.find(h.subject)
+	if s == nil && h.id == 0 {
+		var held bool
+		if s, held = c.findOrHold(h, body); held {
+			return nil
+		}
+	}
 	if s == nil || s.handler == nil {
 		if h.id == 0 {
 			c.m.oneWay.begin(string(h.subject))
@@ -58,14 +64,8 @@ func (c *peerConn) serveRequest(h head, body []byte) error {
 		c.refuse(kindError, h.id, statusNoHandler, "")
 		return nil
 	}
-	r := &call{
-		conn: c, service: s, id: h.id, size: int64(len(body)),
-		request: Message{Peer: c.remote.Name, Subject: s.subject, Header: h.header(), Body: body},
-	}
-	r.parent = c.m.handlers
-	if h.value != 0 {
-		r.deadline = time.Now().Add(time.Duration(h.value) * time.Millisecond)
-	}
+	r := c.newCall(s.subject, h, body)
+	r.service = s
 	if r.id != 0 { // the handler of a one-way message continues when its sender has disconnected
 		if err := c.serving.add(r.id, r, math.MaxInt); err != nil {
 			return err // no request runs twice
@@ -79,6 +79,19 @@ func (c *peerConn) serveRequest(h head, body []byte) error {
 	}
 	s.start(r)
 	return nil
+}
+
+// newCall returns the call for a request or one-way message, without its service.
+func (c *peerConn) newCall(subject string, h head, body []byte) *call {
+	r := &call{
+		conn: c, id: h.id, size: int64(len(body)),
+		request: Message{Peer: c.remote.Name, Subject: subject, Header: h.header(), Body: body},
+	}
+	r.parent = c.m.handlers
+	if h.value != 0 {
+		r.deadline = time.Now().Add(time.Duration(h.value) * time.Millisecond)
+	}
+	return r
 }
 
 // refuse answers a request (kindError) or stream (kindReset) whose handler will not run.
