@@ -18,7 +18,7 @@
 //
 // # A floating IP
 //
-// Let Node.Leave end [FloatingIP.Lead], not a signal; see examples/floating-ip. In a shell, run this on each machine:
+// The folder examples/floating-ip has a whole program. In a shell, run this on each machine:
 //
 //	kith run web --start 'kith-openstack cluster associate 203.0.113.7 --fixed-ip 10.0.0.1' ./serve
 //

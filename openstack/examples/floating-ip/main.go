@@ -9,13 +9,11 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/cluster"
+	"github.com/kith-go/kith/replica"
 )
 
 func main() {
@@ -30,40 +28,29 @@ func main() {
 
 // run competes for the address until a signal arrives or something fails.
 func run(name, address string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	client, err := openstack.Login(ctx, openstack.Options{})
+	client, err := openstack.Login(context.Background(), openstack.Options{})
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-	if err := node.Ready(ctx); ctx.Err() != nil {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	fmt.Printf("%s is ready\n", node.Name())
-
 	ip := cluster.FloatingIP{Client: client, Address: address}
-	failed := make(chan error, 1)
-	go func() { // Leave ends Lead; the signal does not
-		failed <- ip.Lead(context.Background(), node, "web", func(ctx context.Context) error {
-			fmt.Printf("%s serves at %s\n", node.Name(), address)
-			<-ctx.Done() // a real service works here
-			fmt.Printf("%s has stopped\n", node.Name())
-			return nil
+
+	cfg := replica.Config{Node: kith.Config{Name: name}}
+	return replica.Run(context.Background(), cfg, func(ctx context.Context, r *replica.Replica) error {
+		node := r.Node()
+		if err := node.Ready(ctx); err != nil {
+			return err
+		}
+		fmt.Printf("%s is ready\n", node.Name())
+
+		r.Go(func(ctx context.Context) error {
+			return ip.Lead(ctx, node, "web", func(ctx context.Context) error {
+				fmt.Printf("%s serves at %s\n", node.Name(), address)
+				<-ctx.Done() // a real service works here
+				fmt.Printf("%s has stopped\n", node.Name())
+				return nil
+			})
 		})
-	}()
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-failed:
-		return err
-	}
+		return r.Wait()
+	})
 }

@@ -29,20 +29,20 @@ func TestMain(m *testing.M) {
 	main()
 }
 
-// replica is a process that runs the example.
-type replica struct {
+// instance is a process that runs the example.
+type instance struct {
 	cmd   *exec.Cmd
 	ready chan bool // closed when it has printed that
 }
 
 // start runs a replica, which sends its name to serving when it begins to serve.
-func start(t *testing.T, dir, name string, cloud *cloudtest.Cloud, serving chan<- string) *replica {
+func start(t *testing.T, dir, name string, cloud *cloudtest.Cloud, serving chan<- string) *instance {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &replica{exec.Command(self, "-name", name, "-address", address), make(chan bool)}
+	r := &instance{exec.Command(self, "-name", name, "-address", address), make(chan bool)}
 	r.cmd.Dir = dir
 	r.cmd.Env = append(os.Environ(), runExample+"=1", "PEERS_PATH="+filepath.Join(dir, "peers.json"), "STATE_DIRECTORY="+dir, "OS_CLOUD=")
 	for key, value := range cloud.Environment() {
@@ -74,7 +74,7 @@ func start(t *testing.T, dir, name string, cloud *cloudtest.Cloud, serving chan<
 }
 
 // kill ends the process with SIGKILL.
-func (r *replica) kill() {
+func (r *instance) kill() {
 	r.cmd.Process.Kill() // an error means that it has ended
 	r.cmd.Wait()
 }
@@ -95,7 +95,7 @@ func TestAddressMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	serving := make(chan string, 10)
-	replicas := make(map[string]*replica)
+	replicas := make(map[string]*instance)
 	for _, p := range list.Peers {
 		replicas[p.Name] = start(t, dir, p.Name, cloud, serving)
 	}
