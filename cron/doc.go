@@ -1,10 +1,22 @@
 // Package cron calls functions of the cluster at fixed times, each time once per cluster.
 //
-//	schedule, err := cron.Add(ctx, node, "0 3 * * *", "backup", map[string]string{"to": "s3"})
-//	if err != nil {
-//		return err
+// Handle the function and add its schedule in the set-up of package replica:
+//
+//	func run(ctx context.Context, r *replica.Replica) error {
+//		err := r.Node().Handle("backup", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+//			return transport.Message{}, backUp(ctx, m.Body) // the body is {"to":"s3"}
+//		})
+//		if err != nil {
+//			return err
+//		}
+//		if _, err := cron.Add(ctx, r.Node(), "0 3 * * *", "backup", map[string]string{"to": "s3"}); err != nil {
+//			return err
+//		}
+//		return r.Wait()
 //	}
-//	defer schedule.Stop()
+//
+// At a stop, a running call gets the replica's StopTimeout to finish. Give longer jobs [AtLeastOnce].
+// Without package replica, pass context.Background() to [Add], and call [Schedule.Drain] before the node leaves.
 //
 // Every replica adds the same jobs. Each call goes to any node that handles the function: see kith's Node.Call. The
 // reply is discarded, except for its beginning, which the job's [Status] contains. [AddFile] reads the jobs from a crontab,

@@ -27,12 +27,15 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	schedule, err := cron.Add(ctx, node, "@every 1s", "backup", map[string]string{"to": "s3"})
+
+	// With package replica, pass the program's context instead, and omit Drain.
+	schedule, err := cron.Add(context.Background(), node, "@every 1s", "backup", map[string]string{"to": "s3"})
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	defer schedule.Stop()
+	defer schedule.Drain(context.Background()) // a running call finishes before the node leaves
+
 	<-ctx.Done()
 	// Output: backup: {"to":"s3"}
 }
