@@ -15,11 +15,10 @@ import (
 	"log"
 	"log/slog"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/gateway/redis"
+	"github.com/kith-go/kith/replica"
 )
 
 func main() {
@@ -33,7 +32,7 @@ func main() {
 
 // run serves functions until a signal arrives or a client calls halt.
 func run(name string) error {
-	ctx, halt := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, halt := context.WithCancel(context.Background())
 	defer halt()
 
 	gateway, err := redis.New(redis.Options{
@@ -44,14 +43,17 @@ func run(name string) error {
 		return err
 	}
 
-	node, err := kith.Start(ctx, kith.Config{Name: name, Standalone: true, Problems: gateway.Problems})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	if err := register(node, halt); err != nil {
-		return err
-	}
-	return gateway.Serve(ctx, node) // sends the remaining replies before it returns
+	cfg := replica.Config{Node: kith.Config{Name: name, Standalone: true, Problems: gateway.Problems}}
+	return replica.Run(ctx, cfg, func(_ context.Context, r *replica.Replica) error {
+		if err := register(r.Node(), halt); err != nil {
+			return err
+		}
+		r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			go func() { <-stop; cancel() }()
+			return gateway.Serve(ctx, r.Node()) // sends the remaining replies before it returns
+		})
+		return r.Wait()
+	})
 }

@@ -15,14 +15,10 @@ import (
 	"flag"
 	"log"
 	"net/http"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/forward"
-	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/replica"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -30,65 +26,36 @@ import (
 var page []byte
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	// At a stop, short requests get a second. Event streams end when their shards move.
+	cfg := replica.Config{StopTimeout: time.Second}
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	addr := flag.String("http", "localhost:8080", "address of the service")
-	health := flag.String("health", "", "address of /readyz, for a load balancer; see docs/balancers.md")
+	flag.StringVar(&cfg.API.HealthAddr, "health", "", "address of /readyz, for a load balancer; see docs/balancers.md")
 	flag.Parse()
 
-	if err := run(*name, *addr, *health); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	err := replica.Run(context.Background(), cfg, func(_ context.Context, r *replica.Replica) error {
+		return run(r, *addr)
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run serves until a signal arrives or something fails.
-func run(name, addr, health string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	api, err := httpapi.Start(ctx, node, httpapi.Config{HealthAddr: health})
-	if err != nil {
-		return err
-	}
-	defer api.Close()
-
-	set := node.Shards("chat", 16)
-	owners := forward.Owner(node, set, func(r *http.Request) string { return r.PathValue("room") })
+func run(r *replica.Replica, addr string) error {
+	set := r.Node().Shards("chat", 16)
+	owners := forward.Owner(r.Node(), set, func(req *http.Request) string { return req.PathValue("room") })
 	http.Handle("/rooms/{room}/", owners)
 	http.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { w.Write(page) })
 
-	server := &http.Server{Addr: addr}
-	failed := make(chan error, 2)
-	go func() { failed <- server.ListenAndServe() }()
-	go func() { // Leave ends Run; the signal does not
-		failed <- set.Run(context.Background(), func(ctx context.Context, s *shard.Shard) error {
-			router, err := openRooms(ctx, node, s)
+	r.Go(func(ctx context.Context) error {
+		return set.Run(ctx, func(ctx context.Context, s *shard.Shard) error {
+			router, err := openRooms(ctx, r.Node(), s)
 			if err != nil {
 				return err // another replica takes the shard
 			}
 			return owners.Serve(ctx, router)
 		})
-	}()
-	select {
-	case <-ctx.Done():
-	case err := <-failed:
-		return err
-	}
-
-	// A load balancer must see /readyz fail before the port closes.
-	err = api.Drain()
-	if health != "" {
-		time.Sleep(8 * time.Second)
-	}
-
-	// Short requests finish first. The deferred Leave ends the event streams.
-	draining, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	server.Shutdown(draining)
-	return err
+	})
+	r.Serve(&http.Server{Addr: addr})
+	return r.Wait()
 }

@@ -9,12 +9,9 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/replica"
 )
 
 // settings is the value of the key config/app, in JSON.
@@ -24,37 +21,37 @@ type settings struct {
 }
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	var cfg replica.Config
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	set := flag.String("set", "", "write these settings first, in JSON")
 	flag.Parse()
 
-	if err := run(*name, *set); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	err := replica.Run(context.Background(), cfg, func(ctx context.Context, r *replica.Replica) error {
+		return run(ctx, r, *set)
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run prints the settings until a signal arrives or the watch fails.
-func run(name, set string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	config := kv.Typed[settings](node.KV(), "config/", nil)
+func run(ctx context.Context, r *replica.Replica, set string) error {
+	config := kv.Typed[settings](r.Node().KV(), "config/", nil)
 	if set != "" {
 		var s settings
-		if err = json.Unmarshal([]byte(set), &s); err == nil {
-			_, err = config.Set(ctx, "app", s)
+		if err := json.Unmarshal([]byte(set), &s); err != nil {
+			return err
 		}
-		if err != nil {
+		if _, err := config.Set(ctx, "app", s); err != nil {
 			return err // an error of Set says whether the write may have taken effect
 		}
 	}
 
+	r.Go(func(ctx context.Context) error { return printSettings(ctx, config) })
+	return r.Wait()
+}
+
+// printSettings prints the settings after each change, until ctx ends or the watch fails.
+func printSettings(ctx context.Context, config *kv.View[settings]) error {
 	var last error
 	for change, err := range config.Watch(ctx, 0) {
 		last = err

@@ -46,7 +46,7 @@ spec:
       labels: {app: counter}
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 40 # with preStop
+      terminationGracePeriodSeconds: 40 # above preStop and the longest stop
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -89,7 +89,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           lifecycle:
-            preStop: # SIGTERM closes the port, so wait until the Service has dropped this pod
+            preStop: # without -linger, SIGTERM closes the port, so wait until the Service has dropped this pod
               sleep: {seconds: 5}
           startupProbe: # ten minutes to find the other pods, or to read the state
             httpGet: {path: /livez, port: health}

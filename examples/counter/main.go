@@ -7,81 +7,39 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"log"
-	"net"
 	"net/http"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/replica"
 )
 
 const requestTimeout = 5 * time.Second
 
 func main() {
-	cfg := kith.Config{Key: os.Getenv("COUNTER_KEY")} // the node is named after its host
-	flag.StringVar(&cfg.Join, "join", "", "`HOST:PORT` of the first replicas, with commas; the same on all")
-	flag.IntVar(&cfg.Expect, "expect", 0, "number of replicas that form the cluster")
-	flag.StringVar(&cfg.Advertise, "advertise", "", "stable host name of this replica")
+	cfg := replica.Config{Node: kith.Config{Key: os.Getenv("COUNTER_KEY")}} // the node is named after its host
+	flag.StringVar(&cfg.Node.Join, "join", "", "`HOST:PORT` of the first replicas, with commas; the same on all")
+	flag.IntVar(&cfg.Node.Expect, "expect", 0, "number of replicas that form the cluster")
+	flag.StringVar(&cfg.Node.Advertise, "advertise", "", "stable host name of this replica")
 	listen := flag.String("listen", "localhost:8080", "serve /next at this address")
-	health := flag.String("health", "", "serve /livez, /readyz and /metrics at this address")
-	linger := flag.Duration("linger", 0, "at a stop, serve this long after /readyz has begun to fail")
+	flag.StringVar(&cfg.API.HealthAddr, "health", "", "serve /livez, /readyz and /metrics at this address")
+	// The default is no wait, because a Service of Kubernetes has dropped the pod during preStop.
+	cfg.Linger = flag.Duration("linger", 0, "at a stop, serve this long after /readyz has begun to fail")
 	flag.Parse()
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, cfg, *listen, *health, *linger); err != nil && ctx.Err() == nil {
+	// The state is below $STATE_DIRECTORY. The first start waits for the other replicas.
+	err := replica.Run(context.Background(), cfg, func(_ context.Context, r *replica.Replica) error {
+		r.Serve(&http.Server{Addr: *listen, Handler: newHandler(r.Node()), ReadTimeout: requestTimeout})
+		return r.Wait()
+	})
+	if err != nil {
 		log.Fatal(err)
-	} else if err != nil {
-		log.Print("stopping: ", err)
 	}
-}
-
-// run serves until ctx or the node ends. The state is below $STATE_DIRECTORY.
-func run(ctx context.Context, cfg kith.Config, listen, health string, linger time.Duration) error {
-	node, err := kith.Start(ctx, cfg) // the first start waits here for the other replicas
-	if err != nil {
-		return err
-	}
-	defer node.Close()
-
-	// The port is open before /readyz can pass.
-	listener, err := net.Listen("tcp", listen)
-	if err != nil {
-		return err
-	}
-	defer listener.Close()
-
-	// This serves the probes, and lets the kith command in the container find the node.
-	api, err := httpapi.Start(ctx, node, httpapi.Config{HealthAddr: health})
-	if err != nil {
-		return err
-	}
-	defer api.Close()
-
-	server := &http.Server{Handler: newHandler(node), ReadTimeout: requestTimeout}
-	failed := make(chan error, 1)
-	go func() { failed <- server.Serve(listener) }()
-
-	select {
-	case <-ctx.Done():
-	case <-node.Context().Done():
-		return context.Cause(node.Context())
-	case err = <-failed:
-	}
-
-	// The load balancer must drop this replica before the port closes. One that checks /readyz needs
-	// -linger for that; see docs/balancers.md. A Service of Kubernetes has done so during preStop.
-	err = errors.Join(err, api.Drain())
-	time.Sleep(linger)
-	return errors.Join(err, server.Shutdown(context.Background()), node.Leave(context.Background()))
 }
 
 func newHandler(node *kith.Node) http.Handler {

@@ -7,35 +7,28 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/replica"
 	"github.com/kith-go/kith/transport"
 )
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	var cfg replica.Config
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	schedule := flag.String("schedule", "* * * * *", "when to write the report, as in a crontab")
 	flag.Parse()
 
-	if err := run(*name, *schedule); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	err := replica.Run(context.Background(), cfg, func(ctx context.Context, r *replica.Replica) error {
+		return run(ctx, r, *schedule)
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run keeps the schedule until a signal arrives or the node ends.
-func run(name, schedule string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
+func run(ctx context.Context, r *replica.Replica, schedule string) error {
+	node := r.Node()
 	report := func(_ context.Context, m transport.Message) (transport.Message, error) {
 		fmt.Printf("%s: report by %s\n", m.Header[cron.FireTime], node.Name())
 		return transport.Message{}, nil
@@ -44,15 +37,9 @@ func run(name, schedule string) error {
 		return err
 	}
 
-	// Leave ends the schedule, after a running report. The signal would cancel that report.
-	if _, err := cron.Add(context.Background(), node, schedule, "report", nil); err != nil {
+	// At a stop, a report that this replica has begun gets Config.StopTimeout to finish.
+	if _, err := cron.Add(ctx, node, schedule, "report", nil); err != nil {
 		return err
 	}
-
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-node.Context().Done():
-		return context.Cause(node.Context())
-	}
+	return r.Wait()
 }

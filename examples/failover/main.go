@@ -8,45 +8,27 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/replica"
 )
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	var cfg replica.Config
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	flag.Parse()
 
-	if err := run(*name); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	if err := replica.Run(context.Background(), cfg, run); err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run takes part in the group until a signal arrives or something fails.
-func run(name string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	db := node.Group("db")
-	failed := make(chan error, 2)
-	go func() { failed <- db.Lead(context.Background(), 1, master) }() // Leave ends Lead; the signal does not
-	go func() { failed <- printMembers(ctx, db) }()
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-failed:
-		return err
-	}
+func run(_ context.Context, r *replica.Replica) error {
+	db := r.Node().Group("db")
+	r.Go(func(ctx context.Context) error { return db.Lead(ctx, 1, master) })
+	r.Go(func(ctx context.Context) error { return printMembers(ctx, db) })
+	return r.Wait()
 }
 
 // printMembers prints the group after each change, until ctx ends.

@@ -24,6 +24,7 @@ import (
 	"syscall"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/replica"
 )
 
 func main() {
@@ -32,29 +33,23 @@ func main() {
 	file := flag.String("file", "store.json", "`file` in which the store keeps its value")
 	url := flag.String("store", "http://127.0.0.1:8080", "`URL` of the store")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 
 	var err error
 	if *serve != "" {
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
 		err = serveStore(ctx, *serve, *file)
 	} else {
-		err = run(ctx, *name, client{*url})
+		err = run(*name, client{*url})
 	}
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run is a replica. It writes until ctx or its input ends, or something fails.
-func run(ctx context.Context, name string, store client) error {
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	ctx, endOfInput := context.WithCancel(ctx)
+// run is a replica. It writes until a signal arrives, its input ends, or something fails.
+func run(name string, store client) error {
+	ctx, endOfInput := context.WithCancel(context.Background())
 	defer endOfInput()
 	lines, inputErr := make(chan string), make(chan error, 1)
 	go func() {
@@ -66,17 +61,26 @@ func run(ctx context.Context, name string, store client) error {
 		endOfInput()
 	}()
 
-	for ctx.Err() == nil {
-		if err := write(ctx, node, store, lines); err != nil && ctx.Err() == nil {
-			return err
-		}
+	cfg := replica.Config{Node: kith.Config{Name: name}}
+	err := replica.Run(ctx, cfg, func(_ context.Context, r *replica.Replica) error {
+		r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			go func() { <-stop; cancel() }() // also ends the wait for the lock
+
+			for ctx.Err() == nil {
+				if err := write(ctx, r.Node(), store, lines); err != nil && ctx.Err() == nil {
+					return err
+				}
+			}
+			return nil
+		})
+		return r.Wait()
+	})
+	if err == nil && ctx.Err() != nil {
+		return <-inputErr
 	}
-	select {
-	case err := <-inputErr:
-		return err
-	default:
-		return nil
-	}
+	return err
 }
 
 // write acquires the lock and writes lines until ctx ends or the store has seen a later holder.

@@ -1,4 +1,4 @@
-// Command orders shows the order of a stop in a program with handlers. Every replica consumes
+// Command orders is a program with handlers. Every replica consumes
 // one-way messages, and the leader of a group serves requests. A roll-out loses neither.
 //
 // It can take the place of the program in docs/deploy.md, whose unit provides the list and the key.
@@ -6,45 +6,38 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"log"
 	"log/slog"
 	"os"
-	"os/signal"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/replica"
 	"github.com/kith-go/kith/transport"
 )
 
 func main() {
-	cfg := kith.Config{Logger: slog.Default(), DrainTimeout: 10 * time.Second}
-	cfg.NoBootstrap = os.Getenv("SHOP_NO_BOOTSTRAP") != ""
+	cfg := replica.Config{Node: kith.Config{Logger: slog.Default(), DrainTimeout: 10 * time.Second}}
+	cfg.Node.NoBootstrap = os.Getenv("SHOP_NO_BOOTSTRAP") != ""
 	if seeds := os.Getenv("SHOP_SEEDS"); seeds != "" {
-		cfg.Join, cfg.Expect = seeds, 3
+		cfg.Node.Join, cfg.Node.Expect = seeds, 3
 	}
 
-	var apiCfg httpapi.Config
-	flag.StringVar(&cfg.PeersPath, "peers", "", "peers file (default $PEERS_PATH)")
-	flag.StringVar(&cfg.Dir, "dir", "/var/lib/shop", "state directory")
-	flag.StringVar(&apiCfg.HealthAddr, "health", ":2034", "address for probes and Prometheus")
+	flag.StringVar(&cfg.Node.PeersPath, "peers", "", "peers file (default $PEERS_PATH)")
+	flag.StringVar(&cfg.Node.Dir, "dir", "/var/lib/shop", "state directory")
+	flag.StringVar(&cfg.API.HealthAddr, "health", ":2034", "address for probes and Prometheus")
 	flag.Parse()
 
-	if err := run(cfg, apiCfg); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	if err := replica.Run(context.Background(), cfg, run); err != nil {
+		log.Fatal(err)
 	}
 }
 
-func run(cfg kith.Config, apiCfg httpapi.Config) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
+func run(_ context.Context, r *replica.Replica) error {
 	events := make(chan string, 100)
 	var consumer sync.WaitGroup
 	consumer.Go(func() {
@@ -53,15 +46,10 @@ func run(cfg kith.Config, apiCfg httpapi.Config) error {
 		}
 	})
 	defer consumer.Wait()
-	defer close(events) // last, when the node has ended
+	defer close(events) // after the node has left
 
-	node, err := kith.Start(ctx, cfg)
-	if err != nil {
-		return err
-	}
-	defer node.Close()
-
-	err = node.Handle("event", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+	node := r.Node()
+	err := node.Handle("event", func(ctx context.Context, m transport.Message) (transport.Message, error) {
 		select {
 		case events <- string(m.Body):
 			return transport.Message{}, nil
@@ -73,29 +61,10 @@ func run(cfg kith.Config, apiCfg httpapi.Config) error {
 		return err
 	}
 
-	api, err := httpapi.Start(ctx, node, apiCfg) // before Ready: you need it most when Ready blocks
-	if err != nil {
-		return err
-	}
-	defer api.Close()
-
-	failed := make(chan error, 1)
-	go func() { // Leave ends Lead; the signal does not
-		failed <- node.Group("service").Lead(context.Background(), 1, func(ctx context.Context) error {
-			return lead(ctx, node)
-		})
-	}()
-	select {
-	case <-ctx.Done():
-	case err = <-failed: // also when the node has ended
-	}
-
-	drainErr := api.Drain() // /readyz fails from now on
-	// With an HTTP server of your own: wait for its load balancer here, and then shut it down.
-
-	leaving, cancel := context.WithTimeout(context.Background(), 25*time.Second)
-	defer cancel()
-	return errors.Join(err, drainErr, node.Leave(leaving))
+	r.Go(func(ctx context.Context) error {
+		return node.Group("service").Lead(ctx, 1, func(ctx context.Context) error { return lead(ctx, node) })
+	})
+	return r.Wait()
 }
 
 // lead serves the calls with transport.LeaderOf("service") while this replica leads.

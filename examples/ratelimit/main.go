@@ -10,24 +10,20 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"log"
 	"net/http"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/ratelimit"
+	"github.com/kith-go/kith/replica"
 )
 
 func main() {
-	var cfg kith.Config
+	var cfg replica.Config
 	var limit ratelimit.Limit
-	flag.StringVar(&cfg.Name, "name", "", "name of this replica in the peers file")
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in the peers file")
 	flag.IntVar(&limit.Calls, "requests", 10, "requests of one client in a window")
 	flag.IntVar(&limit.Clients, "clients", 100_000, "new clients in a window")
 	flag.DurationVar(&limit.Per, "window", time.Minute, "length of a window")
@@ -38,22 +34,16 @@ func main() {
 		log.Fatal("-requests, -clients and -window must be positive")
 	}
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, cfg, limit, *listen); err != nil && !errors.Is(err, context.Canceled) {
+	err := replica.Run(context.Background(), cfg, func(ctx context.Context, r *replica.Replica) error {
+		return run(ctx, r, limit, *listen)
+	})
+	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run serves until ctx or the node ends.
-func run(ctx context.Context, cfg kith.Config, limit ratelimit.Limit, listen string) error {
-	node, err := kith.Start(ctx, cfg)
-	if err != nil {
-		return err
-	}
-	defer node.Close()
-
-	limiter, err := ratelimit.New(node, "hello", limit)
+func run(ctx context.Context, r *replica.Replica, limit ratelimit.Limit, listen string) error {
+	limiter, err := ratelimit.New(r.Node(), "hello", limit)
 	if err != nil {
 		return err
 	}
@@ -62,23 +52,11 @@ func run(ctx context.Context, cfg kith.Config, limit ratelimit.Limit, listen str
 	handler := limiter.Middleware(ratelimit.ByAddress())(http.HandlerFunc(hello))
 
 	// The port opens when this replica can count.
-	if err := node.Ready(ctx); err != nil {
+	if err := r.Node().Ready(ctx); err != nil {
 		return err
 	}
-
-	server := &http.Server{Addr: listen, Handler: handler, ReadTimeout: 5 * time.Second}
-	failed := make(chan error, 1)
-	go func() { failed <- server.ListenAndServe() }()
-
-	select {
-	case <-ctx.Done():
-	case <-node.Context().Done():
-		return context.Cause(node.Context())
-	case err = <-failed:
-	}
-
-	// Requests end before the node leaves, so each one that was counted is also served.
-	return errors.Join(err, server.Shutdown(context.Background()), node.Leave(context.Background()))
+	r.Serve(&http.Server{Addr: listen, Handler: handler, ReadTimeout: 5 * time.Second})
+	return r.Wait()
 }
 
 func hello(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello") }

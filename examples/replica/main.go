@@ -7,33 +7,28 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/replica"
 )
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	var cfg replica.Config
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	flag.Parse()
 
-	if err := run(*name); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	if err := replica.Run(context.Background(), cfg, run); err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run prints the members until a signal arrives or the node ends.
-func run(name string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
+func run(_ context.Context, r *replica.Replica) error {
+	r.Go(func(ctx context.Context) error { return printMembers(ctx, r.Node()) })
+	return r.Wait()
+}
 
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
+// printMembers prints the members after each change, until ctx or the node ends.
+func printMembers(ctx context.Context, node *kith.Node) error {
 	for view, err := range node.WatchMembers(ctx) {
 		if err != nil {
 			return err // for example, another node has the same name

@@ -12,40 +12,30 @@ import (
 	"fmt"
 	"log"
 	"net/http"
-	"os"
-	"os/signal"
-	"syscall"
-	"time"
 
-	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/replica"
 	"github.com/kith-go/kith/shard"
 )
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	var cfg replica.Config
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	addr := flag.String("http", "localhost:8080", "address of the service")
 	flag.Parse()
 
-	if err := run(*name, *addr); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	err := replica.Run(context.Background(), cfg, func(_ context.Context, r *replica.Replica) error {
+		return run(r, *addr)
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run serves until a signal arrives or something fails.
-func run(name, addr string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	visits := node.Shards("visits", 64)
-	http.HandleFunc("POST /{key}", func(w http.ResponseWriter, r *http.Request) {
-		key := r.PathValue("key")
-		count, err := shard.Do[int](r.Context(), visits, key, visit{Key: key})
+func run(r *replica.Replica, addr string) error {
+	visits := r.Node().Shards("visits", 64)
+	http.HandleFunc("POST /{key}", func(w http.ResponseWriter, req *http.Request) {
+		key := req.PathValue("key")
+		count, err := shard.Do[int](req.Context(), visits, key, visit{Key: key})
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
@@ -55,21 +45,9 @@ func run(name, addr string) error {
 		fmt.Fprintf(w, "%d on %s\n", count, owner.Node)
 	})
 
-	server := &http.Server{Addr: addr}
-	failed := make(chan error, 2)
-	go func() { failed <- server.ListenAndServe() }()
-	go func() { failed <- visits.Run(context.Background(), own) }() // Leave ends Run; the signal does not
-	select {
-	case <-ctx.Done():
-	case err = <-failed:
-	}
-
-	// Requests finish first. Then the deferred Leave hands the shards over.
-	// Behind a load balancer, fail /readyz and wait before this, as examples/chat does.
-	draining, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	server.Shutdown(draining)
-	return err
+	r.Go(func(ctx context.Context) error { return visits.Run(ctx, own) })
+	r.Serve(&http.Server{Addr: addr})
+	return r.Wait()
 }
 
 // counts is the state of a shard: the visits of each of its keys.

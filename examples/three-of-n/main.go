@@ -7,47 +7,29 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/replica"
 )
 
 // workers is the number of replicas that work at a time.
 const workers = 3
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	var cfg replica.Config
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	flag.Parse()
 
-	if err := run(*name); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	if err := replica.Run(context.Background(), cfg, run); err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run takes part in the group until a signal arrives or something fails.
-func run(name string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	api := node.Group("api")
-	failed := make(chan error, 2)
-	go func() { failed <- api.Lead(context.Background(), workers, work) }() // Leave ends Lead; the signal does not
-	go func() { failed <- printMembers(ctx, api) }()
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-failed:
-		return err
-	}
+func run(_ context.Context, r *replica.Replica) error {
+	api := r.Node().Group("api")
+	r.Go(func(ctx context.Context) error { return api.Lead(ctx, workers, work) })
+	r.Go(func(ctx context.Context) error { return printMembers(ctx, api) })
+	return r.Wait()
 }
 
 // printMembers prints the group after each change, until ctx ends.

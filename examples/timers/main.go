@@ -15,38 +15,32 @@ import (
 	"fmt"
 	"log"
 	"net/http"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
-	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/replica"
 	"github.com/kith-go/kith/shard"
 )
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	var cfg replica.Config
+	flag.StringVar(&cfg.Node.Name, "name", "", "name of this replica in peers.json; default: the only peer on this host")
 	addr := flag.String("http", "localhost:8080", "address of the service")
 	flag.Parse()
 
-	if err := run(*name, *addr); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+	err := replica.Run(context.Background(), cfg, func(_ context.Context, r *replica.Replica) error {
+		set := r.Node().Shards("timers", 64)
+		r.Go(func(ctx context.Context) error { return set.Run(ctx, own) })
+		r.Serve(&http.Server{Addr: *addr, Handler: newHandler(set)})
+		return r.Wait()
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run serves until a signal arrives or something fails.
-func run(name, addr string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	node, err := kith.Start(ctx, kith.Config{Name: name})
-	if err != nil {
-		return err
-	}
-	defer node.Leave(context.Background())
-
-	set := node.Shards("timers", 64)
-	http.HandleFunc("PUT /{id}", func(w http.ResponseWriter, r *http.Request) {
+func newHandler(set *shard.Set) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("PUT /{id}", func(w http.ResponseWriter, r *http.Request) {
 		after, err := time.ParseDuration(r.FormValue("after"))
 		if err != nil {
 			http.Error(w, "parameter after: "+err.Error(), http.StatusBadRequest)
@@ -54,25 +48,10 @@ func run(name, addr string) error {
 		}
 		forward(w, r, set, event{Set: &timer{ID: r.PathValue("id"), Due: time.Now().Add(after)}})
 	})
-	http.HandleFunc("DELETE /{id}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("DELETE /{id}", func(w http.ResponseWriter, r *http.Request) {
 		forward(w, r, set, event{Cancel: r.PathValue("id")})
 	})
-
-	server := &http.Server{Addr: addr}
-	failed := make(chan error, 2)
-	go func() { failed <- server.ListenAndServe() }()
-	go func() { failed <- set.Run(context.Background(), own) }() // Leave ends Run; the signal does not
-	select {
-	case <-ctx.Done():
-	case err = <-failed:
-	}
-
-	// Requests finish first. Then the deferred Leave hands the shards over.
-	// Behind a load balancer, fail /readyz and wait before this, as examples/chat does.
-	draining, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	server.Shutdown(draining)
-	return err
+	return mux
 }
 
 // forward sends an event to the owner of the request's timer, and replies with the owner's name.

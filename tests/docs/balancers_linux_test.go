@@ -16,30 +16,37 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 const balancersPage = "docs/balancers.md"
 
-// shopProgram returns the program of deploy.md, with the parts of forwarding.md where its comments say.
+// shopProgram returns the program of deploy.md with the function run of forwarding.md, and more routes.
 func shopProgram(t *testing.T) program {
 	t.Helper()
 	all := programs(t)
-	shop, web := all["docs/deploy.md"], all["docs/forwarding.md"].main
-	work := substitute(t, web, `(?s).*(\trouter := .*)\tselect {.*`, "$1")
-	shutdown := substitute(t, web, `(?s).*(\tdraining, .*)\treturn .*`, "$1")
+	shop := all["docs/deploy.md"]
+	run := substitute(t, all["docs/forwarding.md"].main, `(?s).*(func run\(.*)`, "$1")
+	run = substitute(t, run, `cmp\.Or\(.*?"\)`, `":8080"`)
+	run = substitute(t, run, `\tleaders := `, "addRoutes(router)\n$0")
 
 	for pattern, replacement := range map[string]string{
-		`import \(`:                   `$0 "fmt"; "net/http"; "github.com/kith-go/kith/forward"`,
-		`kith.Config{`:                `$0 Name: os.Getenv("NAME"),`,
-		`// Start your work here.*`:   `addr := ":8080";` + substitute(t, work, `\tleaders := `, "addRoutes(router);$0"),
-		`// Shut your HTTP server .*`: shutdown,
+		`import \(`:        `$0 "fmt"; "net/http"; "github.com/kith-go/kith/forward"`,
+		`kith.Config{`:     `$0 Name: os.Getenv("NAME"),`,
+		`(?s)func run\(.*`: run,
 	} {
 		shop.main = substitute(t, shop.main, pattern, replacement)
 	}
 	shop.others["routes.go"] = readFile(t, "testdata/routes.go.txt")
 	return shop
+}
+
+func TestLingerOutlastsChecks(t *testing.T) {
+	config := firstBlock(t, balancersPage, "haproxy", "")
+	needed := findInt(t, config, `inter (\d+)s`) * findInt(t, config, `fall (\d+)`)
+	if linger := defaultLinger(t); linger <= needed {
+		t.Errorf("a replica lingers for %d s, but haproxy needs %d s", linger, needed)
+	}
 }
 
 // TestPortOutlastsReadiness holds programs in their wait for the balancer. They must be unready then,
@@ -60,35 +67,22 @@ func TestPortOutlastsReadiness(t *testing.T) {
 			if name != "deploy" {
 				long.Costly(t)
 			}
-			config := firstBlock(t, balancersPage, "haproxy", "")
-			needed := findInt(t, config, `inter (\d+)s`) * findInt(t, config, `fall (\d+)`)
-			if waits := findInt(t, tt.main, balancerWait); waits <= needed {
-				t.Errorf("the program waits %d s, but haproxy needs %d s", waits, needed)
-			}
-
-			tt.main = substitute(t, tt.main, balancerWait, `println("in the wait"); os.Stdin.Read(make([]byte, 1))`)
+			tt.main = substitute(t, tt.main, `import \(`, `$0 clock "time";`)
+			tt.main = substitute(t, tt.main, `.*replica\.Run\(`, "cfg.Linger = new(clock.Hour)\n$0")
 			s := newSandbox(t)
 			var args []string
 			if tt.hasFlag {
 				args = []string{"-health", s.health}
 			}
-			replica, endWait := s.start(t, tt.confined().build(t), args...)
+			replica := s.start(t, tt.confined().build(t), args...)
 			awaitOK(t, "http://"+s.health+"/readyz")
 			awaitOK(t, "http://"+s.addr+tt.path)
 
 			terminate(t, replica)
-			wait.Until(t, "the program waits", func() bool { return replica.contains("in the wait") })
+			awaitStatus(t, "http://"+s.health+"/readyz", http.StatusServiceUnavailable)
 			browser.CloseIdleConnections()
-			if code, body := get(t, "http://"+s.health+"/readyz", ""); code != http.StatusServiceUnavailable {
-				t.Errorf("/readyz: %d %s", code, body)
-			}
 			if code, body := get(t, "http://"+s.addr+tt.path, ""); code != http.StatusOK {
 				t.Errorf("%s: %d %s", tt.path, code, body)
-			}
-
-			endWait()
-			if code := replica.AwaitExit(t); code != 0 {
-				t.Errorf("the exit status is %d", code)
 			}
 		})
 	}
@@ -99,33 +93,19 @@ func TestPortOutlastsReadiness(t *testing.T) {
 // without a majority.
 func TestBalancers(t *testing.T) {
 	long.Costly(t)
-	port, healthPort := fmt.Sprint(ports.Reserve(t)), fmt.Sprint(ports.Reserve(t))
-	local := strings.NewReplacer("10.0.0.", "127.0.0.", "8080", port, "2034", healthPort, "location / {", "location / { client_max_body_size 10m;")
+	machines, replacements := threeMachines(t)
+	local := strings.NewReplacer(append(replacements, "location / {", "location / { client_max_body_size 10m;")...)
 	haproxy, haproxyURL := startHAProxy(t, local, "")
 	fronts := map[string]string{"haproxy": haproxyURL, "nginx": startNginx(t, local)}
-	rejoin := time.Duration(findInt(t, readFile(t, root+"/"+balancersPage), `give the balancer (\d+) s`)) * time.Second
 
-	executable, shared := shopProgram(t).confined().build(t), t.TempDir()
-	writeReadmePeers(t, shared)
-	var machines []sandbox
+	executable := shopProgram(t).confined().build(t)
 	var replicas []*log // also those that have ended
-	for i, name := range []string{"alpha", "bravo", "charlie"} {
-		host := fmt.Sprintf("127.0.0.%d:", i+1)
-		m := sandbox{dir: t.TempDir(), name: name, addr: host + port, health: host + healthPort}
-		save(t, m.dir, "peers.json", readFile(t, shared+"/peers.json"))
-		replica, _ := m.start(t, executable)
-		machines, replicas = append(machines, m), append(replicas, replica)
-	}
-	printed := func(text string) (n int) {
-		for _, r := range replicas {
-			n += strings.Count(r.Stdout.String(), text)
-		}
-		return n
-	}
 	for _, m := range machines {
-		awaitOK(t, "http://"+m.health+"/readyz")
+		replica := m.start(t, executable)
+		replicas = append(replicas, replica)
 	}
-	time.Sleep(rejoin)
+	printed := func(text string) int { return countPrinted(replicas, text) }
+	awaitBalancer(t, machines...)
 
 	var clients sync.WaitGroup
 	var sent atomic.Int64
@@ -160,10 +140,9 @@ func TestBalancers(t *testing.T) {
 			t.Errorf("the exit status of %s is %d", m.name, code)
 		}
 
-		replica, _ := m.start(t, executable)
+		replica := m.start(t, executable)
 		replicas = append(replicas, replica)
-		awaitOK(t, "http://"+m.health+"/readyz")
-		time.Sleep(rejoin)
+		awaitBalancer(t, m)
 	}
 
 	stopOrders()

@@ -114,12 +114,13 @@ func (p program) confined() program {
 	for pattern, replacement := range map[string]string{
 		`"/var/lib/\w+"`:         `"state"`,
 		`"/etc/kith/peers.json"`: `"peers.json"`,
-		`":2034"`:                `os.Getenv("HEALTH")`,
-		`"[\w.]*:808\d"`:         `os.Getenv("ADDR")`,
-		`"(\w+://)[\d.]+:\d+`:    `"$1" + os.Getenv("ADDR") + "`,
+		`":2034"`:                `getenv("HEALTH")`,
+		`"[\w.]*:808\d"`:         `getenv("ADDR")`,
+		`"(\w+://)[\d.]+:\d+`:    `"$1" + getenv("ADDR") + "`,
 	} {
 		p.main = regexp.MustCompile(pattern).ReplaceAllString(p.main, replacement)
 	}
+	p.others["getenv.go"] = `package main; import "os"; var getenv = os.Getenv`
 	return p
 }
 
@@ -135,8 +136,8 @@ func newSandbox(t *testing.T) sandbox {
 	return s
 }
 
-// start starts a confined program, whose input ends when the test closes it.
-func (s sandbox) start(t *testing.T, executable string, args ...string) (_ *log, closeInput func() error) {
+// start starts a confined program, whose input stays open.
+func (s sandbox) start(t *testing.T, executable string, args ...string) *log {
 	t.Helper()
 	cmd := exec.Command(executable, args...)
 	cmd.Dir = s.dir
@@ -144,11 +145,10 @@ func (s sandbox) start(t *testing.T, executable string, args ...string) (_ *log,
 		"HOME=" + s.dir, "STATE_DIRECTORY=" + s.dir, "PEERS_PATH=peers.json",
 		"NAME=" + s.name, "ADDR=" + s.addr, "HEALTH=" + s.health,
 	}
-	input, err := cmd.StdinPipe()
-	if err != nil {
+	if _, err := cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
-	return &log{process.Start(t, cmd)}, input.Close
+	return &log{process.Start(t, cmd)}
 }
 
 // TestProgramsFail runs each replica program of this module without arguments, and makes it fail. Its
@@ -156,7 +156,7 @@ func (s sandbox) start(t *testing.T, executable string, args ...string) (_ *log,
 func TestProgramsFail(t *testing.T) {
 	long.Test(t)
 	for name, p := range programs(t) {
-		if !strings.Contains(p.main, "kith.Start(") || strings.Contains(name, "/examples/") || name == "examples/webapp" {
+		if !strings.Contains(p.main, "replica.Run(") || strings.Contains(name, "/examples/") || name == "examples/webapp" {
 			continue
 		}
 
@@ -164,13 +164,13 @@ func TestProgramsFail(t *testing.T) {
 			if name != "README.md" {
 				long.Costly(t)
 			}
-			p.main = substitute(t, p.main, `\tdefer node\.(Leave|Close)\(`, "closeLater(node)\n$0")
+			p.main = substitute(t, p.main, `replica\.Run\(`, "runAndCloseLater(")
 			p.others["close_later.go"] = readFile(t, "testdata/close_later.go.txt")
 			executable := p.confined().build(t)
 
 			mustFail := func(s sandbox, fault, cause string) {
 				t.Helper()
-				replica, _ := s.start(t, executable)
+				replica := s.start(t, executable)
 				if code := replica.AwaitExit(t); code != 1 || !replica.contains(cause) {
 					t.Errorf("%s: the exit status is %d, want 1 and %q", fault, code, cause)
 				}
@@ -217,6 +217,7 @@ func TestSlips(t *testing.T) {
 		`if err != nil { log.Print(err); return }`:         1,
 		`for { if err != nil { log.Print(err); break } }`:  1,
 		`if err != nil { log.Fatal(err) }`:                 0,
+		`r.Serve(server)`:                                  0,
 		`go server.Serve(listener)`:                        1,
 		`go func() { log.Print(g.Lead(ctx, 1, work)) }()`:  1,
 		`go func() { defer stop(); work() }()`:             1,
@@ -251,7 +252,7 @@ func slips(t *testing.T, source string) (found []string) {
 				found = append(found, "only logs the error that ends it: "+text(n))
 			}
 		case *ast.GoStmt, *ast.ExprStmt:
-			if dropped.MatchString(text(n)) {
+			if dropped.MatchString(text(n)) && !strings.HasPrefix(text(n), "r.Serve(") { // that one has no result
 				found = append(found, "drops an error: "+text(n))
 			} else if strings.HasPrefix(text(n), "go ") && strings.Contains(text(n), "stop()") {
 				found = append(found, "treats a failure like a signal: "+text(n))

@@ -12,12 +12,13 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
 
 // TestReadmeIsOperable runs the commands of an operator, without flags, beside the three replicas
-// of the README's program.
+// of the README's program. It also runs the README's ZeroMQ client, and checks the order of the group.
 func TestReadmeIsOperable(t *testing.T) {
 	long.Test(t)
 	dir, elsewhere := t.TempDir(), t.TempDir()
@@ -57,6 +58,7 @@ func TestReadmeIsOperable(t *testing.T) {
 	kith("revision", "backup", "--verify", "backup")
 	kith("service +"+leader+" +3 ", "groups")
 	kith("group service: "+leader+" leads", "events")
+	order := strings.Fields(kith("^"+leader+`\n\w+\n\w+\n$`, "members", "service"))
 
 	page, token, _ := strings.Cut(strings.TrimSpace(kith("/ui#token=", "ui", "--node", "bravo")), "#token=")
 	status := strings.TrimSuffix(page, "/ui") + "/status"
@@ -77,6 +79,30 @@ func TestReadmeIsOperable(t *testing.T) {
 	}
 	kith("the cluster will have 3 peers", "peers", "replace", "charlie", "--file", file,
 		"--ip", "127.0.0.1", "--port", fmt.Sprint(list.Peers[2].Port), "--description", "edited")
+
+	t.Run("ZeroMQ", func(t *testing.T) {
+		script := substitute(t, firstBlock(t, "README.md", "python", ""), "6001", fmt.Sprint(list.Peers[0].Port))
+		want := substitute(t, script, `(?s).*# prints: `, "")
+		if got := run(t, elsewhere, nil, findPyZMQ(t), "-c", "import signal; signal.alarm(120)\n"+script); got != want {
+			t.Errorf("the script prints %q, want %q", got, want)
+		}
+	})
+
+	logs[leader].Kill()
+	if next := awaitLeader(t, logs, leader); next != order[1] {
+		t.Errorf("%s takes over, but the order was %s", next, order)
+	}
+}
+
+// findPyZMQ returns a Python interpreter that has pyzmq.
+func findPyZMQ(t *testing.T) string {
+	for _, python := range []string{"python3", "/usr/bin/python3"} {
+		if exec.CommandContext(t.Context(), python, "-c", "import zmq").Run() == nil {
+			return python
+		}
+	}
+	need.Missing(t, "pyzmq", "python3-zmq")
+	return ""
 }
 
 func get(t *testing.T, url, token string) (code int, body string) {

@@ -3,12 +3,8 @@ package docs
 import (
 	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 )
-
-// balancerWait matches the wait of a program for its load balancer.
-const balancerWait = `time\.Sleep\((\d+) \* time\.Second\)`
 
 // findInt returns the number that the group of a pattern matches first.
 func findInt(t *testing.T, text, pattern string) int {
@@ -20,35 +16,40 @@ func findInt(t *testing.T, text, pattern string) int {
 	return n
 }
 
+// defaultLinger returns the seconds that package replica states as the default of Config.Linger.
+func defaultLinger(t *testing.T) int {
+	return findInt(t, readFile(t, root+"/replica/config.go"), `Nil means (\d+) s`)
+}
+
 // TestStopTimeouts checks that the units and manifests give their processes more time to stop than
-// docs/operations.md says they need.
+// docs/operations.md and package replica say they need.
 func TestStopTimeouts(t *testing.T) {
-	page := readFile(t, root+"/docs/operations.md")
-	setting := regexp.MustCompile(`(?:TimeoutStopSec=|terminationGracePeriodSeconds: )(\d+)`)
+	overview := readFile(t, root+"/replica/doc.go")
+	var (
+		agent      = findInt(t, readFile(t, root+"/docs/operations.md"), `\| an agent, .*\| (\d+) s \|`)
+		replica    = findInt(t, overview, `With the defaults that is (\d+) s`)
+		withShards = findInt(t, overview, `(\d+) s with shards`)
+		counter    = replica - defaultLinger(t)
+		preStop    = findInt(t, readFile(t, root+"/examples/counter/kubernetes.yaml"), `sleep: {seconds: (\d+)}`)
+	)
 
-	for file, row := range map[string]string{
-		"examples/deploy/kith.service":     `an agent, .*`,
-		"examples/deploy/statefulset.yaml": `an agent, .*`,
-		"docs/deploy.md":                   `a program that also runs shards .*`,
-		"examples/fleet/fleet.yaml":        `a program \|.*`,
+	setting := regexp.MustCompile(`(?:TimeoutStopSec=|terminationGracePeriodSeconds: |stop_grace_period: )(\d+)`)
+	for file, needs := range map[string][]int{ // for each setting of the file
+		"docs/deploy.md":                   {withShards},
+		"examples/counter/compose.yaml":    {counter},
+		"examples/counter/kubernetes.yaml": {preStop + counter},
+		"examples/deploy/kith.service":     {agent},
+		"examples/deploy/statefulset.yaml": {agent},
+		"examples/fleet/fleet.yaml":        {replica, agent},
 	} {
-		needed := regexp.MustCompile(`(?m)^\| ` + row + `\| (\d+) s \|$`).FindStringSubmatch(page)
-		text := readFile(t, root+"/"+file)
-		if _, observers, ok := strings.Cut(text, "kind: Deployment"); ok {
-			text, _, _ = strings.Cut(observers, "\n---\n") // its agents are those of statefulset.yaml
-		}
-		settings := setting.FindAllStringSubmatch(text, -1)
-		if needed == nil || settings == nil {
-			t.Fatalf("%s: the page has the time %q, and the file %q", file, needed, settings)
+		settings := setting.FindAllStringSubmatch(readFile(t, root+"/"+file), -1)
+		if len(settings) != len(needs) {
+			t.Fatalf("%s has the settings %q, want %d", file, settings, len(needs))
 		}
 
-		want, _ := strconv.Atoi(needed[1])
-		if file == "docs/deploy.md" {
-			want += findInt(t, text, balancerWait) + findInt(t, readFile(t, root+"/docs/forwarding.md"), `draining, .* (\d+)\*time.Second`)
-		}
-		for _, m := range settings {
-			if got, _ := strconv.Atoi(m[1]); got <= want {
-				t.Errorf("%s has %s, but a stop can take %d s", file, m[0], want)
+		for i, m := range settings {
+			if got, _ := strconv.Atoi(m[1]); got <= needs[i] {
+				t.Errorf("%s has %s, but a stop can take %d s", file, m[0], needs[i])
 			}
 		}
 	}
