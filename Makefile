@@ -122,7 +122,7 @@ latest-release:
 mixed: mixed-nodes mixed-fleets ## upgrade and downgrade clusters under load; REV=commit
 mixed-nodes mixed-fleets: REV = $(LATEST) $(OLDEST)
 mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' $(if $(REST),-e2e.covered $(LATEST)) -e2e.previous
-mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixedFleet$$' -previous
+mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixed(Fleet|Logins)$$' -previous
 mixed-nodes mixed-fleets:
 	status=0; for rev in $(REV); do \
 		$(RUN) in $(MIXED) $$rev || { echo "--- FAIL: make $@ REV=$$rev"; status=1; }; \

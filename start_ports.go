@@ -32,7 +32,7 @@ func (n *Node) listen(ctx context.Context) error {
 	n.router = messaging.NewRouter(n.messages, n.list, n.gossip, n.raft)
 	n.shards = n.newShards()
 	n.duties.Replica, n.duties.Log = n.raft, n.log
-	n.duties.Virtual = n.cfg.Simulation != nil
+	n.duties.Virtual, n.duties.WithdrawServices = n.cfg.Simulation != nil, n.services.Withdraw
 
 	// The system has chosen the ports of a standalone node, and perhaps of an observer.
 	e := n.endpoint

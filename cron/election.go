@@ -27,6 +27,9 @@ func (s *Schedule) run(scheduling context.Context, j *job) {
 	if host := duty.HostOf(s.node.Context()); host != nil {
 		end := host.Jobs.Add(j.name, s.stopScheduling)
 		defer end()
+		if !host.Jobs.AwaitStart(scheduling) {
+			return
+		}
 	}
 	defer s.problems.clear(j)
 

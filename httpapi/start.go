@@ -297,8 +297,8 @@ func (s *Server) Done() <-chan struct{} { return s.done }
 // fails from now on, and /livez and /metrics work while the node leaves. Drain blocks while
 // requests in progress finish, a few seconds at most; see [Serve]. It returns what Close will.
 //
-// Behind a load balancer that checks /readyz, call Drain, wait until the balancer has noticed, and
-// only then shut the program's own server down; see docs/balancers.md.
+// It does not affect a handler from [Health]. Package replica calls Drain. Without that package,
+// follow "Shutdown" in docs/deploy.md.
 func (s *Server) Drain() error {
 	s.drain()
 	<-s.drained

@@ -48,9 +48,10 @@
 //     of a queue.
 //   - [Replica.Serve] is for an HTTP server.
 //
-// Register handlers with Node.Handle and schedules with cron.Add in the set-up too. They need no
-// clean-up. Every context that you get from this package is safe to pass on: it ends only when your
-// work can no longer use the node.
+// Add schedules with cron.Add in the set-up too; they begin with Wait. Handlers of Node.Handle and
+// registrations of package service work at once, so add those last. None of them needs a clean-up.
+// Every context that you get from this package is safe to pass on: it ends only when your work can no
+// longer use the node.
 //
 // /readyz passes once Wait has opened the ports and started the work. Until then, "kith status"
 // fails too, so a rolling deploy can wait for either.
@@ -59,8 +60,9 @@
 //
 // SIGTERM, SIGINT, a failure of your work, or the end of the node begins the stop:
 //
-//  1. /readyz fails, the API of the kith command closes, and this node's schedules begin no more
-//     calls. Everything else continues for [Config].Linger, until load balancers have noticed.
+//  1. /readyz fails, the node's services are withdrawn, and its schedules begin no more calls. The API
+//     of the kith command closes. Everything else continues for [Config].Linger, until load balancers
+//     and clients have noticed.
 //  2. Servers shut down, and the functions of Accept are told to stop. They and the calls of this
 //     node's schedules get [Config].StopTimeout to finish. Work that is late is logged by name.
 //  3. The node leaves, which ends Lead and Set.Run. Handlers, calls from the schedules of other
@@ -69,13 +71,14 @@
 //     least a second. Requests that are still running are cut off after a second.
 //  5. Wait returns, and your deferred calls run.
 //
-// An idle replica stops within three seconds after the linger. The longest stop takes
+// A replica without work or connections stops within three seconds after the linger.
+// The longest stop takes
 //
 //	max(Linger + StopTimeout, DrainTimeout + 3 s) + DrainTimeout + 13 s + max(DrainTimeout, 1 s)
 //
 // Shards add their own drain timeout and 4 s. With the defaults that is 35 s, or 49 s with shards.
 // Add the time of your deferred calls, and set systemd's TimeoutStopSec or Kubernetes'
-// terminationGracePeriodSeconds above the sum.
+// terminationGracePeriodSeconds above the sum. A write to a disk that hangs has no limit.
 //
 // A node that loses its majority, or is removed from the peers list, has not ended: it continues
 // when the majority or its entry returns. So its replica keeps running, and /readyz fails meanwhile.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"reflect"
 	"slices"
 
 	"github.com/kith-go/kith"
@@ -15,13 +16,24 @@ import (
 var stopErrors = []error{context.Canceled, kith.ErrClosed, kith.ErrSessionEnded, net.ErrClosed, http.ErrServerClosed}
 
 // reportsStop reports whether err only says that a context, a listener, the session or the node has ended.
-func reportsStop(err error) bool {
-	return slices.ContainsFunc(stopErrors, func(target error) bool { return errors.Is(err, target) })
+func reportsStop(err error) bool { return isOnly(err, stopErrors...) }
+
+// isOnly reports whether err matches one of the targets. If err comes from errors.Join, each of its
+// parts must match, so that a failure is not lost beside the end of a context.
+func isOnly(err error, targets ...error) bool {
+	joinType := reflect.TypeOf(errors.Join(err))
+	for e := err; e != nil; e = errors.Unwrap(e) {
+		if reflect.TypeOf(e) == joinType {
+			parts := e.(interface{ Unwrap() []error }).Unwrap()
+			return !slices.ContainsFunc(parts, func(part error) bool { return !isOnly(part, targets...) })
+		}
+	}
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // unlessEnded returns nil if err only reports the end of ctx, and otherwise err.
 func unlessEnded(ctx context.Context, err error) error {
-	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))) {
+	if ctx.Err() != nil && isOnly(err, ctx.Err(), context.Cause(ctx)) {
 		return nil
 	}
 	return err

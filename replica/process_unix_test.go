@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -54,6 +55,10 @@ func TestMain(m *testing.M) {
 	program, ok := programs[os.Getenv("KITH_TEST_PROGRAM")]
 	if !ok {
 		os.Exit(m.Run())
+	}
+
+	if os.Getenv("IGNORE_SIGINT") != "" {
+		signal.Ignore(os.Interrupt)
 	}
 
 	var cfg replica.Config
@@ -181,18 +186,24 @@ func TestSignalDuringSetUp(t *testing.T) {
 func TestSecondSignal(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
+	t.Run("SIGTERM", func(t *testing.T) { testSecondSignal(t, syscall.SIGTERM) })
+	t.Run("SIGINT in a background job", func(t *testing.T) { testSecondSignal(t, syscall.SIGINT, "IGNORE_SIGINT=1") })
+}
+
+func testSecondSignal(t *testing.T, sig os.Signal, env ...string) {
+	t.Parallel()
 	health, addr := ports.Addr(t), ports.Addr(t)
-	p := launch(t, "serves", 1, "HEALTH="+health, "LISTEN="+addr, "LINGER=1h")
+	p := launch(t, "serves", 1, append(env, "HEALTH="+health, "LISTEN="+addr, "LINGER=1h")...)
 	awaitStatus(t, "http://"+health+"/readyz", http.StatusOK)
 
 	began := time.Now()
-	p.Signal(syscall.SIGTERM)
+	p.Signal(sig)
 	awaitStatus(t, "http://"+health+"/readyz", http.StatusServiceUnavailable)
 	awaitStatus(t, "http://"+health+"/livez", http.StatusOK)
 	awaitStatus(t, "http://"+addr, http.StatusNotFound)
 
 	wait.Until(t, "a signal has killed the process", func() bool {
-		p.Signal(syscall.SIGTERM)
+		p.Signal(sig)
 		return !p.Running()
 	})
 	if took := time.Since(began); took < time.Second {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/kith-go/kith"
@@ -41,6 +42,7 @@ type Replica struct {
 
 	endSetUp    func() bool // separates life from stopping, and reports whether life has not ended
 	dropEarly   func()      // makes the node drop messages that have no handler
+	startJobs   func()      // lets schedules begin
 	reportReady func()      // lets /readyz and the status pass
 	forgetNode  func() bool // stops watching for the end of the node
 
@@ -74,6 +76,7 @@ func newReplica(ctx context.Context, node *kith.Node, cfg Config, dropEarly func
 	r.accepting, r.endAccepting = context.WithCancel(context.Background())
 
 	r.endSetUp = context.AfterFunc(r.stopping, r.endLife)
+	r.startJobs = r.host.Jobs.Hold()
 	r.reportReady = reportSetUp(node)
 	r.forgetNode = context.AfterFunc(node.Context(), func() { r.beginStop(context.Cause(node.Context())) })
 	return r
@@ -117,10 +120,16 @@ func (r *Replica) Go(fn func(ctx context.Context) error) {
 // return. The node waits [Config].StopTimeout for that before it leaves. ctx ends only after the node
 // has left, so pass it to the work. The result of fn counts as with [Replica.Go].
 //
-// For a call that waits for new work until a context ends, derive that context:
+// A gRPC server, whose listener the set-up has opened so that /readyz cannot pass too early:
 //
-//	fetching, cancel := context.WithCancel(ctx)
-//	go func() { <-stop; cancel() }()
+//	r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
+//		go func() { <-stop; server.GracefulStop() }()
+//		context.AfterFunc(ctx, server.Stop) // for streams that never end
+//		return server.Serve(listener)       // returns after GracefulStop
+//	})
+//
+// The example shows a consumer. Wait starts fn even if the cluster has no majority yet, so call
+// Node.Ready before you take work that you cannot give back.
 func (r *Replica) Accept(fn func(ctx context.Context, stop <-chan struct{}) error) {
 	run := func(ctx context.Context) error { return fn(ctx, r.accepting.Done()) }
 	r.add("Accept", fn == nil, func(origin string) {
@@ -167,8 +176,9 @@ func (r *Replica) add(method string, isNil bool, appendTo func(origin string)) {
 // stopped and the node has left. If the stop has begun during the set-up, Wait starts nothing.
 //
 // Wait returns nil after a clean stop. Otherwise its error wraps all failures, the first one first: a
-// port that cannot be opened, a function or server that has ended too early or too late, the end of
-// the node, and the errors of Node.Leave. A second call returns the result of the first.
+// port that cannot be opened, a function or server that has ended before the stop, a function that
+// outlasts the stop, the end of the node, and the errors of Node.Leave. Other work that is late only
+// causes a warning. A second call returns the result of the first.
 func (r *Replica) Wait() error {
 	r.mu.Lock()
 	first := !r.waited
@@ -199,6 +209,7 @@ func (r *Replica) runWork() error {
 	for _, s := range r.work.servers {
 		s.start(r)
 	}
+	r.startJobs()
 	r.reportReady()
 
 	var apiEnded <-chan struct{}
@@ -243,6 +254,15 @@ func (r *Replica) fail(err error) {
 	r.mu.Unlock()
 
 	r.beginStop(err)
+}
+
+// failure returns all failures so far.
+func (r *Replica) failure() error {
+	r.mu.Lock()
+	failures := slices.Clone(r.failures)
+	r.mu.Unlock()
+
+	return join(failures...)
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -16,7 +16,8 @@ import (
 )
 
 // Program sets the work of a replica up, and ends with "return r.Wait()". What it defers then runs
-// after the node has left.
+// after the node has left. If it returns earlier, such as with an error of the set-up, its deferred
+// calls run first, and the node leaves afterwards.
 //
 // ctx has the values of the context of [Run]. A stop during the set-up ends ctx at once, and waits
 // for the program to return or call Wait. Otherwise ctx ends after the node has left.
@@ -31,9 +32,9 @@ var errNilProgram = errors.New("replica: the program is nil")
 // Run starts a node and its API, calls program on the calling goroutine, and blocks until that has
 // returned and the node has left. The API answers once kith.Start has returned.
 //
-// Run handles SIGTERM and SIGINT, which begin the stop, as does the end of ctx. A second signal has
-// its default effect, and so kills the process. Signals within a second of the first are ignored,
-// because wrappers such as timeout(1) send duplicates.
+// Run handles SIGTERM and SIGINT, which begin the stop, as does the end of ctx. A second signal kills
+// the process. Signals within a second of the first are ignored, because wrappers such as timeout(1)
+// send duplicates.
 //
 // Run returns nil after a clean stop, also if that has interrupted the start or the set-up.
 // Otherwise it returns the errors of kith.Start, httpapi.Start, the program and [Replica.Wait]. Exit

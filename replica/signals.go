@@ -17,6 +17,8 @@ const signalEcho = time.Second
 // withSignals returns a child of ctx that the first SIGTERM or SIGINT ends. A second signal kills the
 // process. release ends the handling of signals.
 func withSignals(ctx context.Context, log *slog.Logger) (_ context.Context, release func()) {
+	// A shell starts background jobs with SIGINT ignored, and signal.Stop restores that.
+	ignored := map[os.Signal]bool{os.Interrupt: signal.Ignored(os.Interrupt), syscall.SIGTERM: signal.Ignored(syscall.SIGTERM)}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 
@@ -37,6 +39,9 @@ func withSignals(ctx context.Context, log *slog.Logger) (_ context.Context, rele
 				} else if time.Now().After(echoEnd) {
 					logLast(log, slog.LevelWarn, "a second signal cuts the stop short", "signal", sig.String())
 					signal.Stop(signals)
+					if ignored[sig] {
+						sig = os.Kill
+					}
 					raise(sig)
 					return
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -35,11 +36,17 @@ func (r *Replica) linger() time.Duration {
 // work that is running.
 func (r *Replica) stop(started work, linger time.Duration) error {
 	defer r.logs.Close()
-	r.log.Info("stopping", "cause", context.Cause(r.stopping), "linger", linger)
+	level := slog.LevelInfo
+	if r.failure() != nil {
+		level = slog.LevelWarn
+	}
+	r.log.Log(r.life, level, "stopping", "cause", context.Cause(r.stopping), "linger", linger)
 
 	r.node.RequireForReady("replica", func() error { return errors.New("it is stopping") })
 	r.host.Jobs.Drain()
+
 	var draining sync.WaitGroup
+	draining.Go(func() { r.host.WithdrawServices(context.Background()) })
 	if r.api != nil {
 		draining.Go(func() { r.fail(r.api.Drain()) })
 	}
@@ -51,14 +58,11 @@ func (r *Replica) stop(started work, linger time.Duration) error {
 	r.leave()
 	r.endWork(started)
 
-	r.mu.Lock()
-	failures := slices.Clone(r.failures)
-	r.mu.Unlock()
-
-	if len(failures) == 0 {
+	err := r.failure()
+	if err == nil {
 		r.log.Info("stopped")
 	}
-	return join(failures...)
+	return err
 }
 
 // finishAccepted waits for requests, the functions of Accept, and scheduled calls. Work that is late

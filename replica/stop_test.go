@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/replica"
+	"github.com/kith-go/kith/service"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -114,6 +115,10 @@ func TestResultsDuringStop(t *testing.T) {
 		net.ErrClosed:            false,
 		context.DeadlineExceeded: true,
 		errBroken:                true,
+
+		errors.Join(context.Canceled, kith.ErrClosed):   false,
+		fmt.Errorf("%w: %w", kith.ErrClosed, errBroken): false, // the end of the node, with its cause
+		errors.Join(context.Canceled, errBroken):        true,
 	} {
 		virtual(t, 1, func(t *testing.T, c *cluster) {
 			r := c.start("alpha", replica.Config{}, with(func(r *replica.Replica) {
@@ -188,6 +193,57 @@ func TestNoScheduledCallDuringLinger(t *testing.T) {
 		if len(s.began) != 1 || <-s.began == first {
 			t.Errorf("the next call has not begun on another node while %s lingered", first)
 		}
+	})
+}
+
+// A stop during the set-up would cancel the call, and the workers that it needs do not run yet.
+func TestSchedulesBeginWithWait(t *testing.T) {
+	virtual(t, 1, func(t *testing.T, c *cluster) {
+		var calls atomic.Int32
+		setUp := make(chan struct{})
+		c.start("alpha", replica.Config{}, func(ctx context.Context, r *replica.Replica) error {
+			r.Node().Handle("report", func(context.Context, transport.Message) (transport.Message, error) {
+				calls.Add(1)
+				return transport.Message{}, nil
+			})
+			if _, err := cron.Add(ctx, r.Node(), "@every 10s", "report", nil); err != nil {
+				return err
+			}
+			<-setUp
+			return r.Wait()
+		})
+
+		time.Sleep(time.Minute)
+		if n := calls.Load(); n > 0 {
+			t.Errorf("%d calls have begun during the set-up", n)
+		}
+		close(setUp)
+		c.Await("a call begins", func() bool { return calls.Load() > 0 })
+	})
+}
+
+func TestServicesAreWithdrawnFirst(t *testing.T) {
+	virtual(t, 3, func(t *testing.T, c *cluster) {
+		r := c.start("alpha", replica.Config{Linger: new(time.Minute)}, func(ctx context.Context, r *replica.Replica) error {
+			if _, err := r.Node().Services().Register(ctx, "api", service.Config{Address: "alpha:8080"}); err != nil {
+				return err
+			}
+			return r.Wait()
+		})
+		instances := func() int {
+			view, err := c.Node("bravo").Services().Get(t.Context(), "api")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return len(view.Addresses())
+		}
+		c.Await("the service is listed", func() bool { return instances() == 1 })
+
+		r.beginStop()
+		if time.Sleep(time.Second); instances() != 0 {
+			t.Error("the service is still listed during the linger")
+		}
+		r.stopCleanly(t)
 	})
 }
 

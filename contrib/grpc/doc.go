@@ -8,7 +8,7 @@
 //
 // Servers need nothing from this package: they register their addresses with package service.
 // To stop, a server closes its registration, waits a second for the clients to notice, and then calls
-// GracefulStop.
+// GracefulStop. Package replica takes these steps if you set its Linger; see its method Accept.
 //
 // Without round_robin, gRPC calls only one instance. TLS certificates must name the service, unless
 // you set grpc.WithAuthority. If no address is left, calls fail with Unavailable, and "kith services"

@@ -20,9 +20,10 @@ const stopPoll = 2 * time.Millisecond
 // Host is a node, as packages forward and replica see it. Its methods are safe for concurrent use.
 type Host struct {
 	// The node sets these before its start returns.
-	Replica replica.Replica
-	Log     *slog.Logger
-	Virtual bool // the node runs in virtual time
+	Replica          replica.Replica
+	Log              *slog.Logger
+	WithdrawServices func(context.Context) // the first step of Leave, which may be repeated
+	Virtual          bool                  // the node runs in virtual time
 
 	// Package forward records these, for the metrics and the health of the node.
 	Requests  Requests

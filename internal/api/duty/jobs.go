@@ -7,18 +7,44 @@ import (
 	"sync"
 )
 
-// Jobs has the jobs of package cron that a node takes part in, so that package replica can drain
-// them. The zero value is empty. Its methods are safe for concurrent use.
+// Jobs has the jobs of package cron that a node takes part in, so that package replica can hold
+// them back and drain them. The zero value is empty. Its methods are safe for concurrent use.
 type Jobs struct {
 	mu       sync.Mutex // guards the fields below
 	running  map[*job]struct{}
 	draining bool
+	held     <-chan struct{} // see Hold
 }
 
 type job struct {
 	name           string
 	stopScheduling func()
 	ended          chan struct{}
+}
+
+// Hold makes new jobs wait in AwaitStart until release is called.
+func (j *Jobs) Hold() (release func()) {
+	held := make(chan struct{})
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.held = held
+	return func() { close(held) }
+}
+
+// AwaitStart blocks while jobs are held, and reports false if ctx has ended.
+func (j *Jobs) AwaitStart(ctx context.Context) bool {
+	j.mu.Lock()
+	held := j.held
+	j.mu.Unlock()
+
+	if held != nil {
+		select {
+		case <-held:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
 }
 
 // Add records a job until end is called. stopScheduling must make the job begin no more calls, and
