@@ -34,7 +34,7 @@ func (p *Peers) Validate() error {
 }
 
 // Warnings returns what is odd about the list but no reason to refuse it, such
-// as keys that this package does not know. The slice belongs to the caller.
+// as keys that this package does not know, or a loopback address among several machines. The slice belongs to the caller.
 func (p *Peers) Warnings() []Fault {
 	_, warnings := check(p)
 	return warnings
@@ -69,6 +69,7 @@ func check(p *Peers) (faults, warnings []Fault) {
 		}
 		c.peer(i, peer)
 	}
+	c.localAddresses(p.entries())
 	return c.faults, c.warnings
 }
 
@@ -80,7 +81,8 @@ func (c *checker) list(p *Peers) {
 		return Fault{Index: -1, Field: key, Problem: problem, Hint: hint}.at(p.origin.find(key))
 	}
 	if len(p.Peers) == 0 {
-		c.faults = append(c.faults, fault("replicas", "the list is empty", "give at least one peer"))
+		problem, hint := p.whyEmpty()
+		c.faults = append(c.faults, fault("replicas", problem, hint))
 	}
 	c.info(p)
 	c.keys(p.origin, p.extra, listKeys, Fault{Index: -1})
@@ -226,7 +228,11 @@ func (c *checker) claimPort(p *Peer, port uint16, what, key string, fault func(k
 	if what == "control port" && p.ControlPort == 0 {
 		hint = "set control_port"
 	}
-	if what == first.what && !p.IsLoopback() {
+	switch local := describeLocal(p); {
+	case what != first.what:
+	case local != "":
+		hint += "; if they are different machines, the cause is " + local + ": give each its own address instead"
+	default:
 		hint += "; if they are different machines, as behind a NAT, give each its own address instead"
 	}
 	fault(key, fmt.Sprintf("the %s %d is also the %s of %q at %s", what, port, first.what, first.peer.Name, p.Host()), hint)
