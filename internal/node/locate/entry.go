@@ -39,8 +39,11 @@ func (id Identity) matches(list *peers.Peers) (found []*peers.Peer, by string) {
 	if len(found) > 0 {
 		return found, "this host's name"
 	}
-	return byAddress(list, id.Addresses), "an address of this host"
+	return byAddress(list, id.Addresses), byOwnAddress
 }
+
+// byOwnAddress is the reason for a match by the addresses of the machine, which include loopback.
+const byOwnAddress = "an address of this host"
 
 // entry returns this node's entry in the list, nil if no entry or several match.
 func (id Identity) entry(list *peers.Peers) *peers.Peer {
@@ -95,6 +98,9 @@ func (id Identity) unlisted(d *Decision) error {
 	ifNew := "if this node is new, add it to " + place
 
 	switch found, by := id.matches(list); {
+	case len(found) > 1 && by == byOwnAddress && sharedAddress(list, found) != "":
+		return fmt.Errorf("%w %d peers have %s: %s; %s; correct that entry in %s (only if these peers do share this machine, set Config.Name)",
+			ErrNoMatchingPeer, len(found), by, describe(found), sharedAddress(list, found), place)
 	case len(found) > 1:
 		return fmt.Errorf("%w %d peers have %s; %s: %s", ErrNoMatchingPeer, len(found), by, remedy, describe(found))
 	case !id.isNamed() && id.AddressesErr != nil:
@@ -119,12 +125,37 @@ func (id Identity) unlisted(d *Decision) error {
 	return fmt.Errorf("%w no peer %s; the list has: %s; %s", ErrNoMatchingPeer, strings.Join(wanted, " and "), describe(list.Peers), ifNew)
 }
 
+// sharedAddress returns why an address of another machine's entry probably matches this one too, "" if
+// the entries that were found look like nodes that share the machine.
+func sharedAddress(list *peers.Peers, found []*peers.Peer) string {
+	notLoopback := func(p *peers.Peer) bool { return !p.IsLoopback() }
+	if i := slices.IndexFunc(found, (*peers.Peer).IsLoopback); i >= 0 && slices.ContainsFunc(list.Peers, notLoopback) {
+		return fmt.Sprintf("the likely cause is the loopback address of %s, which other machines cannot reach", found[i].Name)
+	}
+
+	differs := func(p *peers.Peer) bool { return !p.IsLoopback() && !peerlist.HasHost(p, found[0].Host()) }
+	if slices.ContainsFunc(found, differs) {
+		return "the likely cause is an address that several machines have, such as that of docker0"
+	}
+	return ""
+}
+
 // chooseEntry sets d.Start and d.Self.
 //
 // If only the list that the cluster had last has this node, the node starts with that list. The
 // cluster may need its vote to agree on its removal, or d.List may be the list of another cluster.
 func (f Facts) chooseEntry(d *Decision) error {
+	var former Run
+	if d.Key.Err == nil {
+		former = f.formerRun(d.Key.Key)
+	}
+
 	if self := f.entry(d.List); self != nil {
+		if own := f.formerEntry(d.List, former); own != nil {
+			d.Start, d.Self = d.List, own.Clone()
+			return nil
+		}
+
 		d.Start, d.Self = d.List, self.Clone()
 		if agreed := f.newerThanFile(*d); agreed != nil {
 			d.Start, d.Self = agreed, f.entry(agreed).Clone()
@@ -132,10 +163,6 @@ func (f Facts) chooseEntry(d *Decision) error {
 		return nil
 	}
 
-	var former Run
-	if d.Key.Err == nil {
-		former = f.formerRun(d.Key.Key)
-	}
 	for _, list := range []*peers.Peers{d.List, former.Base.Agreed} {
 		if list == nil {
 			continue
@@ -160,6 +187,17 @@ func (f Facts) chooseEntry(d *Decision) error {
 		return nil
 	}
 	return f.unlisted(d)
+}
+
+// formerEntry returns the entry of the node's last run if another one matches only because it is on
+// loopback, which every machine has. That happens when the list is wrong about both. Otherwise it returns nil.
+func (f Facts) formerEntry(list *peers.Peers, former Run) *peers.Peer {
+	found, by := f.matches(list)
+	own, err := list.Get(former.Name)
+	if err != nil || own.IsLoopback() || by != byOwnAddress || !found[0].IsLoopback() {
+		return nil
+	}
+	return own
 }
 
 // newerThanFile returns the last agreed list if a server has changed this node's entry while the node

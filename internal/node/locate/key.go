@@ -65,14 +65,15 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		}
 	}
 
-	needed := !f.Insecure && !slices.ContainsFunc(d.List.Peers, (*peers.Peer).IsLoopback)
+	needed := f.needsKey(d.List)
 	if d.Copy.Path == d.File.Path {
 		add(home)
 	}
 	for _, run := range f.serverRuns() {
 		// A run with another query and another search may be a neighbour's.
-		own := f.Dir != "" || run.Server == f.serverID() || f.searchedAlike(run)
-		if own && (needed || f.Observer && run.Dir == "") {
+		certain := f.Dir != "" || run.Server == f.serverID()
+		wanted := needed || f.Observer && run.Dir == ""
+		if certain && !f.Insecure || wanted && (certain || f.searchedAlike(run)) { // a wrong list must not cost a node its key
 			add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run"))
 		}
 	}
@@ -101,6 +102,16 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		return home, nil
 	}
 	return keys[0], filter(keys[1:], func(k Key) bool { return f.Observer && k.Err == nil && k.Key != keys[0].Key })
+}
+
+// needsKey reports whether a node with this list cannot run without a key. An entry on loopback makes
+// no difference if the list also has an IP address of another machine, or if this node is not on loopback.
+func (f Facts) needsKey(list *peers.Peers) bool {
+	isRemote := func(p *peers.Peer) bool { return p.IPAddr != "" && !p.IsLoopback() && !f.hasAddress(p) }
+	self := f.entry(list)
+
+	return !f.Insecure && (!slices.ContainsFunc(list.Peers, (*peers.Peer).IsLoopback) ||
+		slices.ContainsFunc(list.Peers, isRemote) || self != nil && !self.IsLoopback())
 }
 
 // keyAt returns the key in a file, which may be missing.
