@@ -47,6 +47,12 @@ import (
 // A member whose peers file is invalid, missing or another user's starts with the list of its last
 // run, and reports the file in [Status].PeersError.
 //
+// If the IP address or the control port in a member's entry has changed, and its machine still has the
+// former address, Start first asks members to dial both, for up to three more seconds. While they reach
+// only the former address, the node advertises that, and [Node.Status] reports it. The node moves without
+// a restart once the listed address works. To fall back from a loopback address, it listens on all
+// addresses, but only with a key and without Config.Bind.
+//
 // ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
 // turns out to have its name first; see [Node.Context].
 //
@@ -113,6 +119,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	addresses := upkeep.LoadAddressFile(n.host.FS, n.dir)
 	n.endpoint.RecallMachine(addresses.Machine)
 	n.endpoint.Recall(addresses.Own)
+	n.endpoint.RecallEntry(addresses.LastConfirmed(n.endpoint.Self.Control()), addresses.Answered)
 
 	if err := n.assemble(lists, &self); err != nil {
 		return err
@@ -129,6 +136,8 @@ func (n *Node) start(ctx context.Context) (err error) {
 		n.list.Set(list, "")
 	}
 
+	keeper := n.upkeep(addresses)
+	keeper.ChooseAddress(ctx)
 	if err := n.startGossip(ctx, list); err != nil {
 		return err
 	}
@@ -136,7 +145,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 		return err
 	}
 
-	n.run(addresses)
+	n.run(keeper)
 	switch {
 	case n.cfg.Observer:
 	case len(list.Peers) == 1:
@@ -303,11 +312,10 @@ func (n *Node) raftConfig(lists startlist.Lists, self *endpoint.Config) raftnode
 }
 
 // run starts the goroutines of the node. Node.end waits for them.
-func (n *Node) run(addresses upkeep.AddressFile) {
+func (n *Node) run(keeper upkeep.Node) {
 	// A call right after Start must find the nodes that gossip has reported already.
 	n.router.Update()
 
-	keeper := n.upkeep(addresses)
 	n.health.Node = n.healthParts(keeper.DNS.Problems)
 
 	close(n.started)

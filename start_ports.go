@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/api/detach"
 	"github.com/kith-go/kith/internal/api/duty"
+	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/node/broadcast"
@@ -94,6 +95,7 @@ func (n *Node) admit(ctx context.Context, h link.Hello) *link.Refusal {
 // handleStream passes a connection of the control port to the part that it is for.
 func (n *Node) handleStream(conn net.Conn, h link.Hello) {
 	n.raft.Met(h.Identity)
+	n.endpoint.NoteCall(connlimit.Host(conn.RemoteAddr().String()), connlimit.Host(conn.LocalAddr().String()))
 
 	if h.Purpose == link.Gossip {
 		n.gossip.HandleStream(conn)

@@ -17,7 +17,14 @@ const maxRejoins = 3
 // Other nodes accept it when they have found the former one dead. It blocks until it has exchanged
 // all members with another node, or three have failed to answer. After Leave or Close it returns
 // [ErrClosed].
-func (g *Gossip) Readvertise() error {
+func (g *Gossip) Readvertise() error { return g.readvertise(false) }
+
+// Move is [Gossip.Readvertise] for a node that still answers at its former address, so that other nodes
+// would never find that one dead. It first announces the end of the former address, which blocks for up
+// to a second. Other nodes see this one as failed until they have the new address.
+func (g *Gossip) Move() error { return g.readvertise(true) }
+
+func (g *Gossip) readvertise(withdraw bool) error {
 	if !g.started.Load() {
 		return ErrClosed
 	}
@@ -29,7 +36,7 @@ func (g *Gossip) Readvertise() error {
 	}
 
 	known := g.members.snapshot()
-	if err := g.replaceList(); err != nil {
+	if err := g.replaceList(withdraw); err != nil {
 		return err
 	}
 
@@ -47,12 +54,15 @@ func (g *Gossip) Readvertise() error {
 	return nil
 }
 
-func (g *Gossip) replaceList() error {
+func (g *Gossip) replaceList(withdraw bool) error {
 	g.ending <- struct{}{}
 	defer func() { <-g.ending }()
 
 	if g.ctx.Err() != nil || g.leaving.Load() {
 		return ErrClosed
+	}
+	if withdraw {
+		g.list.withdraw()
 	}
 	if err := g.list.replace(); err != nil {
 		return fmt.Errorf("membership: restarting gossip: %w", err)
@@ -114,6 +124,13 @@ func (l *replaceableList) replace() error {
 		return former.Shutdown()
 	}
 	return nil
+}
+
+// withdraw makes the current memberlist leave, without events. replace must follow.
+func (l *replaceableList) withdraw() {
+	former := l.current.Load()
+	former.replaced.Store(true)
+	_ = former.Leave(leaveTimeout) // an error means that the announcement was repeated less often than usual
 }
 
 func (l *replaceableList) Join(addrs []string) (int, error) { return l.current.Load().Join(addrs) }

@@ -83,8 +83,11 @@ func (b *AddressBook) Add(name string, addr netip.AddrPort) {
 // Latest returns the most likely control address of a member, zero if there is none.
 func (b *AddressBook) Latest(name string) netip.AddrPort { return b.get(name).latest }
 
-// Changed returns a channel that receives a value after a result of Latest has changed. It is for
-// one reader.
+// Reached returns the control address at which a member has last answered a dial, zero if there is none.
+func (b *AddressBook) Reached(name string) netip.AddrPort { return b.get(name).reached }
+
+// Changed returns a channel that receives a value after a result of Latest or Reached has changed. It
+// is for one reader.
 func (b *AddressBook) Changed() <-chan struct{} { return b.changed }
 
 func (b *AddressBook) get(name string) sightings {
@@ -105,10 +108,10 @@ func (b *AddressBook) update(name string, change func(*sightings)) {
 		}
 	}
 
-	before := s.latest
+	before := s
 	change(&s)
 	b.entries[name] = s
-	if s.latest != before {
+	if s.latest != before.latest || s.reached != before.reached {
 		wakeup.Signal(b.changed)
 	}
 }

@@ -121,7 +121,7 @@ func (p *comparison) compareGossip(wanted *peers.Peer, m membership.Member, seen
 	case wanted != nil && !alive:
 		p.differs("it does not run, or cannot be reached: %s", remedy)
 	case wanted != nil && gossip.Moved(wanted, m.Addr):
-		p.differs("it runs at %s: restart it to apply the list", m.Addr)
+		p.differs("it runs at %s: `kith status` there says what to do", m.Addr)
 	case wanted != nil && m.PID != wanted.PID:
 		p.differs("it runs with PID %d: restart it to apply the list", m.PID)
 	case wanted == nil && alive:

@@ -46,7 +46,8 @@ func (m *Monitor) facts() *health.Node {
 	f.Live = livePeers(list, members)
 	f.Hosts = hostsOf(health.Voters(f.Consensus), members)
 	f.Missing = withoutRunning(Missing(list, members, m.Gossip.SeedPeers()), f.Consensus, &m.Greetings)
-	for _, p := range f.Missing {
+	for i, p := range f.Missing {
+		f.Missing[i].Changed = m.hasChanged(list, p.Name)
 		f.Status.Missing = append(f.Status.Missing, p.MissingPeer)
 	}
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/membership"
@@ -14,7 +16,7 @@ import (
 func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 	s, state := &f.Status, m.List.State()
 	s.PeersPath = cmp.Or(m.Source.Copy, m.Endpoint.PeersPath)
-	s.PeersPending = state.Pending
+	s.PeersPending = m.Endpoint.Pending(list, m.Dir == "") // it can change while the list does not
 	if !m.Source.Standalone {
 		s.PeersLoaded = state.Loaded
 	}
@@ -30,6 +32,7 @@ func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 		Listed:   len(list.Peers),
 		Remote:   slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }),
 		Address:  m.Raft.Mover().AddressProblem(),
+		Entry:    m.ownEntry(list),
 		Unlisted: m.Raft.Unlisted(),
 		Outdated: m.Edits.Outdated(),
 		Extra:    waiting.Extra,
@@ -61,6 +64,23 @@ func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 	if _, err := list.Cluster(); err != nil && !m.NamesCluster {
 		f.List.LabelError = err.Error()
 	}
+}
+
+// ownEntry returns what members have found out about the node's address in list.
+func (m *Monitor) ownEntry(list *peers.Peers) health.OwnEntry {
+	state := m.Endpoint.EntryState(list)
+	entry := health.OwnEntry{Untried: state == endpoint.EntryUntried, Configured: m.Endpoint.StatesHost()}
+	if state == endpoint.EntryUnreached {
+		entry.Unreached = m.Endpoint.ListedIP(list)
+	}
+	return entry
+}
+
+// hasChanged reports whether list has a peer at another address or port than where it has last answered.
+func (m *Monitor) hasChanged(list *peers.Peers, name string) bool {
+	p, err := list.Get(name)
+	last := cmp.Or(m.Link.Addresses().Reached(name), m.Endpoint.Answered(name))
+	return err == nil && last.IsValid() && m.Endpoint.IsStated() && gossip.Moved(p, last)
 }
 
 // goneVoters returns the voters that are not alive, and that list lacks. Without a majority, a voter

@@ -109,6 +109,10 @@ func (n prober) examine(ctx context.Context, c *Peer) {
 // locate returns the control address of a node, "" if it has none, and whether that is from the
 // registration of an observer.
 func (n prober) locate(name string) (addr string, observer bool) {
+	m, _ := membership.View{Members: n.Members}.Find(name)
+	if p, err := n.List.Get(name); err == nil && m.Status == membership.StatusAlive && gossip.Moved(p, m.Addr) {
+		return m.Addr.String(), false // other findings are about its entry
+	}
 	if addr, err := gossip.Locate(n.List, n.Members, name); err == nil {
 		return addr, false
 	}

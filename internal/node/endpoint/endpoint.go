@@ -1,5 +1,5 @@
 // Package endpoint applies the decisions of package locate: it determines where this node listens,
-// opens its state directory, and asks to join. All of that is fixed while the node runs.
+// opens its state directory, and asks to join. Only the advertised address can change while the node runs.
 package endpoint
 
 import (
@@ -74,6 +74,7 @@ type Endpoint struct {
 	stale       netip.Addr   // of an earlier run, to which the name has resolved; see Recall
 	former      []netip.Addr // see Recall
 	late        netip.Addr   // see RecallMachine
+	entry       entryCheck   // see RecallEntry
 }
 
 // Find determines the endpoint from the list. It waits for DNS, three seconds at most.
@@ -102,12 +103,18 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 	if e.Advertise, err = e.resolve(ctx, list); err != nil {
 		return nil, err
 	}
-	if e.bound, err = e.chooseBind(cfg.Host.Addresses); err != nil {
+	bound, err := e.chooseBind(cfg.Host.Addresses)
+	if err != nil {
 		return nil, err
 	}
-	e.Bind = net.JoinHostPort(hostOf(e.bound), strconv.Itoa(int(e.Self.Control())))
+	e.bindTo(bound)
 	e.warn(list)
 	return e, nil
+}
+
+// bindTo sets the address of both ports, zero for all addresses.
+func (e *Endpoint) bindTo(ip netip.Addr) {
+	e.bound, e.Bind = ip, net.JoinHostPort(hostOf(ip), strconv.Itoa(int(e.Self.Control())))
 }
 
 // ClusterName returns the name of the cluster: the configured one, else the list's, else "kith".
@@ -197,8 +204,13 @@ func (e *Endpoint) MessageEndpoint() string {
 }
 
 // Pending describes what of a newer list takes effect only when this node restarts, "" if nothing does.
+// It advises the restart only if the address in the node's entry is accepted; see [Endpoint.EntryState].
 func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
-	const remedy = ": restart to apply"
+	remedy := ""
+	if e.EntryState(list) == EntryAccepted {
+		remedy = ": restart to apply"
+	}
+
 	if cluster, _ := ClusterName(e.cfg.Cluster, list); cluster != e.Cluster {
 		return fmt.Sprintf("the peers list now names cluster %q, this node runs in %q", cluster, e.Cluster) + remedy
 	}
@@ -223,10 +235,20 @@ func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
 		peerlist.SetHost(now, e.Self.Host())
 	}
 
+	applied := e.Self.Clone()
+	if ip := e.entry.appliedIP(ipOf(now)); ip.IsValid() && ip == ipOf(now) {
+		applied.IPAddr = now.IPAddr // in the same notation
+	} else if ip.IsValid() {
+		applied.IPAddr = ip.String()
+	}
+	if remedy != "" && (now.Port != applied.Port || now.Control() != applied.Control()) {
+		remedy += "; a firewall may block the new ports, so restart one node, and wait until `kith status` and `kith doctor` pass there"
+	}
+
 	describe := func(p *peers.Peer) string {
 		return fmt.Sprintf("(pid %d, %s, control port %d)", p.PID, p.Endpoint(false), p.Control())
 	}
-	if before, now := describe(e.Self), describe(now); now != before {
+	if before, now := describe(applied), describe(now); now != before {
 		return fmt.Sprintf("the entry of %s in the peers list was %s at its start and is now %s", e.Self.Name, before, now) + remedy
 	}
 	if inMemory && len(list.Peers) > 1 {

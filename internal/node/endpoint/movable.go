@@ -44,7 +44,7 @@ func (e *Endpoint) OwnAddresses() []netip.Addr {
 // EntryAt returns a copy of Self for a node that advertises ip. That is a guess until the list has it.
 func (e *Endpoint) EntryAt(ip netip.Addr, list *peers.Peers) *peers.Peer {
 	self := e.Self.Clone()
-	if !e.IsMovable() {
+	if !e.IsMovable() && !(e.ChecksEntry() && e.listedIP().IsValid()) {
 		return self
 	}
 

@@ -21,6 +21,9 @@ const (
 // machine, and the node may give a placeholder to a stopped member (S23).
 func (o Origin) Recorded() bool { return o != Stated }
 
+// IsStated reports whether the node has an entry in a list that states addresses.
+func (e *Endpoint) IsStated() bool { return e.cfg.Origin == Stated && e.cfg.Observer == nil }
+
 // IsEdited reports whether a person has put ip into the entry of a node that writes its file, and the
 // machine has yet to get that address. The node leaves such an entry alone.
 //

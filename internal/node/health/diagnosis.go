@@ -56,6 +56,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.journals(n.Probes.Journals)
 	d.readiness(n)
 
+	d.changedEntries(n)
 	d.missingPeers(n)
 	d.livePeers(n)
 	d.leadership(n)

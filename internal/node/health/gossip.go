@@ -25,6 +25,7 @@ type MissingPeer struct {
 
 	NotRunning bool          // LastError is what a peer causes that does not run
 	Stopped    bool          // it has left, or its host says that nothing listens
+	Changed    bool          // its entry has another address or port than where it has last answered
 	Lookup     *net.DNSError // the cause of LastError, if that is DNS
 }
 
@@ -77,6 +78,8 @@ func (d *diagnosis) missingPeer(m MissingPeer, start string) {
 		f.remedy("; DNS does not have its name: correct that if it runs, else %s", start)
 	case m.Lookup != nil:
 		f.remedy("; DNS fails here, so it may well run: repair DNS")
+	case m.Changed:
+		f.remedy("; it has not answered since its entry changed: check that entry and the firewall, or start it")
 	case m.NotRunning:
 		f.remedy("; %s", start)
 	}
@@ -98,13 +101,29 @@ func votersFirst(missing []MissingPeer, voters []string) (first []MissingPeer, r
 	return first, rest
 }
 
+// movedPeer adds a member that runs elsewhere than the list says. Only that member knows whether the
+// listed address works, so the remedy is in its own findings.
+func (d *diagnosis) movedPeer(n *Node, m LivePeer) {
+	own := m.Name == n.Status.Name
+	if own && n.List.Entry.Unreached.IsValid() {
+		return
+	}
+
+	f := d.add(peerMoved, m.Name, "%s is at %s, the peers list says %s", m.Name, m.Addr, m.ListedAt)
+	switch {
+	case own && n.List.Entry.Untried:
+		f.remedy(": wait until members have tried that address")
+	case !own || n.Status.PeersPending == "":
+		f.remedy(": `kith status` or the log of %s says what to do", m.Name)
+	}
+}
+
 // livePeers adds the members that run elsewhere than the list says, and those that cannot be
 // reached.
 func (d *diagnosis) livePeers(n *Node) {
 	for _, m := range n.Live {
 		if m.ListedAt != "" {
-			d.add(peerMoved, m.Name, "%s is at %s, the peers list says %s", m.Name, m.Addr, m.ListedAt).
-				remedy(": restart it to apply the list or, if its machine has moved, read its log")
+			d.movedPeer(n, m)
 		}
 		if m.Unreachable {
 			d.add(peerUnreachable, m.Name, "%s at %s is alive but cannot be reached from here: %s", m.Name, m.Addr, m.Reason).

@@ -19,7 +19,7 @@ var (
 	peersConflict = kind{"peers-conflict", problem, aboutNodes, unhealthy}
 	// The node's entry has changed, which takes effect when it restarts.
 	restartNeeded = kind{"restart-needed", problem, aboutNodes, unhealthy}
-	// The node advertises an address that others cannot reach.
+	// Others cannot reach the address that the node advertises, or the one in its entry.
 	addressWrong = kind{"address-wrong", problem, aboutNodes, unhealthy}
 	// A peers file that the node does not read has an edit.
 	peersEditMissed = kind{"peers-edit-missed", problem, aboutNodes, unhealthy}
@@ -42,8 +42,9 @@ type PeersList struct {
 	Listed      int  // the number of peers
 	Remote      bool // another peer is not on loopback
 	Sync        peers.SyncState
-	LabelError  string   // why the list gives the cluster no name
-	Address     string   // why members cannot reach the address of this node
+	LabelError  string // why the list gives the cluster no name
+	Address     string // why members cannot reach the address of this node
+	Entry       OwnEntry
 	Unlisted    []string // the nodes that ask to be admitted, and are not in the list
 	Unconfirmed []string // the peers whose entries wait for further answers of the server
 	Extra       []string // the running peers that the server has never listed
@@ -77,7 +78,9 @@ func (d *diagnosis) peersList(n *Node) {
 	if list.LabelError != "" {
 		d.add(peersInvalid, s.Name, "the peers list: %s", list.LabelError)
 	}
-	d.addEach(restartNeeded, s.Name, s.PeersPending)
+	if !list.Entry.isDoubtful() {
+		d.addEach(restartNeeded, s.Name, s.PeersPending)
+	}
 	for _, c := range s.PeersConflicts {
 		if c == list.Blocked {
 			c += n.switchOffAdvice()
@@ -143,6 +146,13 @@ func (n *Node) switchOffAdvice() string {
 // address adds that others cannot reach the node where it says it is.
 func (d *diagnosis) address(n *Node) {
 	s := &n.Status
+	if listed := n.List.Entry.Unreached; listed.IsValid() {
+		d.unreachedEntry(n)
+		if listed == s.ControlAddr.Addr() { // the findings below would repeat that
+			return
+		}
+	}
+
 	if s.ControlAddr.Addr().IsLoopback() && n.List.Remote {
 		remedy := "give it an ip_address in the peers file"
 		if s.Observer {

@@ -172,6 +172,9 @@ func (d *diagnosis) majorityAdvice() string {
 	if slices.ContainsFunc(best.Findings, func(f kithtype.Finding) bool { return f.Code == nodeRemoved.code }) {
 		return resetAdvice(best)
 	}
+	if d.has(func(f Finding) bool { return f.Code == entryChanged.code }) {
+		return changedAdvice
+	}
 	return recoverAdvice(d.majorityStopped())
 }
 

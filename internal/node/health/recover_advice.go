@@ -32,6 +32,9 @@ func (n *Node) majorityAdvice() string {
 	if n.RemovalWitness != "" {
 		return resetAdvice(n.Status)
 	}
+	if len(n.changedVoters()) > 0 {
+		return changedAdvice
+	}
 
 	voters, stopped := Voters(n.Consensus), 0
 	for _, m := range n.Missing {

@@ -20,6 +20,10 @@ func (n Node) maintainAddress(ctx context.Context) {
 		wg.Go(func() { n.Raft.Mover().PublishAddress(ctx, n.Endpoint.ConfiguredHost(), n.Endpoint.OwnAddresses()) })
 	}
 
+	if n.Endpoint.ChecksEntry() {
+		wg.Go(func() { n.followEntry(ctx) })
+	}
+
 	doubts := make(chan struct{}, 1)
 	doubt := func() { wakeup.Signal(doubts) }
 	if n.Endpoint.IsDoubtful() {
@@ -27,7 +31,7 @@ func (n Node) maintainAddress(ctx context.Context) {
 	}
 	wg.Go(func() {
 		ask := func(ip netip.Addr) endpoint.Reach { return n.askReach(ctx, ip) }
-		moved := func(ip netip.Addr) { n.readvertise(ctx, ip) }
+		moved := func(ip netip.Addr) { n.readvertise(ctx, ip, n.Gossip.Readvertise) }
 		if n.Endpoint.IsMovable() {
 			n.Raft.Mover().SettleAddress(ctx, n.Endpoint.OwnAddresses(), n.Endpoint.IsEdited, moved)
 		}
@@ -71,14 +75,14 @@ func (n Node) askReach(ctx context.Context, ip netip.Addr) endpoint.Reach {
 	return endpoint.Unreachable
 }
 
-// readvertise announces another address of this node.
-func (n Node) readvertise(ctx context.Context, ip netip.Addr) {
+// readvertise announces another address of this node. announce passes it to gossip.
+func (n Node) readvertise(ctx context.Context, ip netip.Addr, announce func() error) {
 	n.Log.Info("this node advertises another address now",
 		"host", n.Endpoint.Self.Host(), "from", n.Link.Addr().Addr(), "to", ip)
 
 	n.Link.Advertise(ip)
 	wakeup.Signal(n.addressChanged)
-	if err := n.Gossip.Readvertise(); err != nil && ctx.Err() == nil {
+	if err := announce(); err != nil && ctx.Err() == nil {
 		n.Log.Error("cannot announce the new address: restart this node", "error", err)
 	}
 }

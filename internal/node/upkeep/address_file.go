@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -26,16 +27,22 @@ const (
 	saveRetry = 10 * time.Second
 )
 
-// AddressFile has the addresses behind the host names of the peers list, for a start at which DNS
-// is down or stale. They are hints, and the node can do without them. A node whose IP address
+// AddressFile has the addresses at which the nodes have run, for a start at which DNS is down or stale,
+// or the list is wrong. They are hints, and the node can do without them. A node whose IP address
 // follows its machine also notes that address, to distinguish a move from NAT and from an edit.
 type AddressFile struct {
 	// Own are the addresses of its machine that this node has advertised, the latest first.
 	Own []netip.Addr `json:"own,omitempty"`
 	// Machine are all addresses that the machine had together with the first of Own.
 	Machine []netip.Addr `json:"machine,omitempty"`
-	// Peers are the control addresses of other nodes, by name.
+	// Peers are the control addresses of the other nodes that have host names, by name.
 	Peers map[string]netip.AddrPort `json:"peers,omitempty"`
+
+	// Confirmed is the control address at which members have last reached this node, if its list states
+	// an IP address. Answered has those at which its peers have last answered, by name. Releases before
+	// 0.12.0 ignore and drop both.
+	Confirmed netip.AddrPort            `json:"confirmed,omitzero"`
+	Answered  map[string]netip.AddrPort `json:"answered,omitempty"`
 
 	fs   disk.FS
 	path string // "" without a state directory
@@ -60,6 +67,15 @@ func LoadAddressFile(fs disk.FS, dir string) AddressFile {
 		return empty
 	}
 	return loaded
+}
+
+// LastConfirmed returns Confirmed or, for a node that has had no stated IP address, the first of Own with
+// this control port. It is zero if there is neither.
+func (f AddressFile) LastConfirmed(port uint16) netip.AddrPort {
+	if f.Confirmed.IsValid() || len(f.Own) == 0 {
+		return f.Confirmed
+	}
+	return netip.AddrPortFrom(f.Own[0], port)
 }
 
 func (f AddressFile) encode() []byte {
@@ -101,10 +117,16 @@ func (n Node) saveAddresses(ctx context.Context) {
 // save writes the present addresses if they differ from saved, and reports whether the file has them.
 func (n Node) save(saved *AddressFile) bool {
 	next := *saved
-	next.Peers = make(map[string]netip.AddrPort)
+	next.Confirmed = n.Endpoint.Confirmed()
+	next.Peers, next.Answered = make(map[string]netip.AddrPort), make(map[string]netip.AddrPort)
 	for _, p := range n.List.Get().Peers {
 		if addr := n.Link.Addresses().Latest(p.Name); addr.IsValid() && hasHostName(p) {
 			next.Peers[p.Name] = addr
+		}
+
+		addr := cmp.Or(n.Link.Addresses().Reached(p.Name), saved.Answered[p.Name])
+		if addr.IsValid() && !addr.Addr().IsLoopback() && n.Endpoint.IsStated() {
+			next.Answered[p.Name] = addr
 		}
 	}
 

@@ -36,7 +36,7 @@ type Node struct {
 	// Strangers receives the nodes with which gossip is to exchange all members; see gossip.Transport.
 	Strangers chan<- membership.Greeting
 
-	addressChanged chan struct{} // capacity 1: this node advertises another address
+	addressChanged chan struct{} // capacity 1: this node advertises another address, or members have confirmed one
 }
 
 // Run blocks until ctx has ended, and with it all work that Run has started.

@@ -1,0 +1,330 @@
+package setup_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/tests/sim"
+)
+
+var addressSeeds = flag.Uint64("address.seeds", 2, "the number of seeds of TestWrongAddresses")
+
+var listSources = []listSource{fromFile, fromURL}
+
+// Some or all voters get wrong addresses, and restart one by one, some of them twice. Then the list is corrected.
+func TestWrongAddresses(t *testing.T) {
+	long.Test(t)
+	for seed := uint64(1); seed <= *addressSeeds; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			dice := rand.New(rand.NewPCG(seed, 0))
+			pause := func() { time.Sleep([]time.Duration{0, time.Second, 20 * time.Second}[dice.IntN(3)]) }
+
+			withSite(t, listSources[seed%2], seed, func(s *site) {
+				// A list is valid only if each of these kinds occurs once.
+				kinds := []func(string) string{loopback, func(string) string { return docker0 }}
+				for range trio {
+					kinds = append(kinds, typo, secondAddress, func(name string) string { return fmt.Sprint("fd00::", machineNumber(name)) })
+				}
+				dice.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
+
+				wrong := s.listWith(func(name string) string { return kinds[machineNumber(name)](name) }, trio[max(0, dice.IntN(6)-3):]...)
+				s.t.Log("the edit: ", s.right.Diff(wrong))
+				s.rejects.Store(dice.IntN(3) == 0)
+				s.publish(wrong, trio...)
+				pause()
+				s.checkWrites()
+
+				for _, i := range append(dice.Perm(len(trio)), dice.Perm(len(trio))[:dice.IntN(3)]...) {
+					[]func(string){s.Leave, s.Kill, s.PowerOff}[dice.IntN(3)](trio[i])
+					pause()
+					s.start(trio[i])
+					s.checkWrites()
+					pause()
+				}
+
+				s.publish(s.right, trio...)
+				s.checkWrites()
+				s.deploy(s.right)
+				s.awaitClean(s.right)
+			})
+		})
+	}
+}
+
+// Each file is wrong about its own machine only, as if a tool had taken the address from /etc/hosts.
+func TestOwnEntryIsWrong(t *testing.T) {
+	long.Test(t)
+	for name, address := range map[string]func(string) string{"loopback": loopback, "typo": typo} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, fromFile, 1, func(s *site) {
+				for _, name := range trio {
+					s.publish(s.listWith(address, name), name)
+					time.Sleep(2 * time.Second)
+				}
+				s.checkNeverSays("restart")
+
+				s.roll(trio...)
+				s.awaitAddresses(s.right)
+				s.deploy(s.right)
+				s.awaitClean(s.right)
+			})
+		})
+	}
+}
+
+func TestUnreachedEntryIsReported(t *testing.T) {
+	long.Test(t)
+	for _, source := range listSources {
+		t.Run(string(source), func(t *testing.T) {
+			withSite(t, source, 1, func(s *site) {
+				s.deploy(s.listWith(secondAddress, trio...))
+				s.checkNeverSays("restart")
+				sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "cannot reach alpha at 10.1.0.1", "correct that entry")
+
+				s.roll(trio...)
+				if status := s.Node("charlie").Status(); status.Healthy() || status.ControlAddr.Addr() != s.Addr("charlie") {
+					s.t.Errorf("charlie has started at %v, with the problems %q", status.ControlAddr, status.Problems)
+				}
+				s.awaitAddresses(s.right)
+				s.checkNeverSays("restart")
+
+				s.deploy(s.right)
+				s.awaitClean(s.right)
+			})
+		})
+	}
+}
+
+func TestAllStartWithWrongAddresses(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromFile, 1, func(s *site) {
+		for _, name := range trio {
+			s.PowerOff(name)
+		}
+		wrong := s.listWith(typo, trio...)
+		sim.NoError(wrong.Get("alpha")).IPAddr = loopback("alpha")
+		s.publish(wrong, trio...)
+
+		s.start("alpha")
+		time.Sleep(time.Minute)
+		s.start("bravo", "charlie")
+		s.checkWrites()
+		s.awaitAddresses(s.right)
+
+		s.deploy(s.right)
+		s.awaitClean(s.right)
+	})
+}
+
+// A node of an earlier release has not recorded its address, so it has no fallback.
+func TestUnreachedWithoutFormerAddress(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromFile, 1, func(s *site) {
+		dir := s.Node("alpha").Status().Dir
+		s.Leave("alpha")
+		sim.Must(s.t, s.Disk("alpha").Mount().Remove(dir+"/addresses.json"))
+		s.deploy(s.listWith(secondAddress, "alpha"))
+
+		s.start("alpha")
+		sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "cannot reach alpha at 10.1.0.1:7000", "correct that entry")
+		s.deploy(s.right)
+		s.awaitClean(s.right)
+	})
+}
+
+// A node that is listed by its host name, or has Bind, also has an address to fall back to.
+func TestWrongAddressInOtherSetups(t *testing.T) {
+	long.Costly(t)
+	t.Run("after host names", func(t *testing.T) {
+		withSite(t, fromFile, 1, func(s *site) {
+			named := s.right.Clone()
+			for _, p := range named.Peers {
+				s.Network().SetName(p.Name+".test", s.Addr(p.Name))
+				p.IPAddr, p.Domain = "", p.Name+".test"
+			}
+			s.deploy(named)
+			s.roll(trio...)
+			time.Sleep(5 * time.Second)
+
+			s.deploy(s.listWith(typo, trio...))
+			s.checkNeverSays("restart")
+			s.roll(trio...)
+			s.deploy(s.right)
+			s.awaitClean(s.right)
+		})
+	})
+
+	t.Run("with Bind", func(t *testing.T) {
+		withSite(t, fromFile, 1, func(s *site) {
+			s.configure = func(cfg *kith.Config) { cfg.Bind = s.Addr(cfg.Name).String() }
+			s.roll(trio...)
+			s.deploy(s.listWith(typo, trio...))
+			sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "correct that entry", "Config.Bind")
+
+			s.roll(trio...)
+			s.deploy(s.right)
+			s.awaitClean(s.right)
+		})
+	})
+
+	t.Run("beside an observer", func(t *testing.T) {
+		withSite(t, fromFile, 1, func(s *site) {
+			observer := sim.NewNewcomer(s.t, s.Cluster, 9).AsObserver()
+			observer.Config.Join = s.Addr("alpha").String() + ":7000"
+			node := observer.Start(s.t)
+			defer node.Close()
+
+			s.deploy(s.listWith(typo, trio...))
+			s.roll(trio...)
+			sim.TakesAtMost(s.t, 30*time.Second, "a write", func() { sim.MustSet(s.t, node, "key", "") })
+		})
+	})
+}
+
+func TestUnchangedEntryStartsAtOnce(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromFile, 1, func(s *site) {
+		s.PowerOff("charlie") // a poll would wait for it
+		s.Leave("alpha")
+		sim.TakesAtMost(s.t, time.Second, "the start", func() { s.start("alpha") })
+	})
+}
+
+// In both moves, the former addresses keep working.
+func TestPlannedMove(t *testing.T) {
+	long.Test(t)
+	t.Run("the network is ready", func(t *testing.T) {
+		withSite(t, fromFile, 1, func(s *site) {
+			moved := s.listWith(secondAddress, trio...)
+			s.route(trio...)
+			s.deploy(moved)
+			sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "restart to apply")
+			s.awaitAddresses(s.right)
+
+			s.roll(trio...)
+			s.awaitClean(moved)
+		})
+	})
+
+	t.Run("the network comes later", func(t *testing.T) {
+		withSite(t, fromFile, 1, func(s *site) {
+			moved := s.listWith(secondAddress, trio...)
+			s.deploy(moved)
+			s.roll(trio...)
+
+			s.route("bravo") // charlie would lose alpha
+			time.Sleep(20 * time.Second)
+			if addr := s.Node("alpha").Status().ControlAddr; addr.Addr() != s.Addr("alpha") {
+				s.t.Errorf("alpha has moved to %v", addr)
+			}
+
+			s.route(trio...)
+			s.awaitClean(moved)
+			if self := s.Node("alpha").Self(); self.IPAddr != secondAddress("alpha") {
+				s.t.Errorf("alpha runs as %v", self)
+			}
+		})
+	})
+}
+
+// A partition fails the former address too, and so says nothing against the new one.
+func TestPartitionDuringMove(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromFile, 1, func(s *site) {
+		moved := s.listWith(secondAddress, "alpha")
+		s.route(trio...)
+		s.Leave("alpha")
+		s.deploy(moved)
+
+		s.Network().Isolate(s.Addr("alpha"))
+		s.start("alpha")
+		s.checkNeverSays("members cannot reach")
+		s.Heal()
+		s.awaitClean(moved)
+	})
+}
+
+func TestLoopbackEntryAndListening(t *testing.T) {
+	long.Test(t)
+	for name, test := range map[string]struct {
+		configure func(*kith.Config)
+		outside   bool
+	}{
+		"with a key":    {nil, true},
+		"without a key": {func(cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }, false},
+		"with Bind":     {func(cfg *kith.Config) { cfg.Bind = "127.0.1.1" }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, fromFile, 1, func(s *site) {
+				s.Leave("alpha")
+				s.deploy(s.listWith(loopback, "alpha"))
+				s.configure = test.configure
+				s.start("alpha")
+
+				for _, port := range []string{":6000", ":7000"} {
+					conn, err := s.Network().Host(s.Addr("bravo")).Dial(s.t.Context(), s.Addr("alpha").String()+port)
+					if err == nil {
+						conn.Close()
+					}
+					if (err == nil) != test.outside {
+						s.t.Errorf("a dial from another machine to %s gives the error %v", port, err)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestNewPortIsBlocked(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromFile, 1, func(s *site) {
+		list := s.right.Clone()
+		for _, p := range list.Peers {
+			p.ControlPort = 7100
+		}
+		s.blockedPort.Store(7100)
+		s.deploy(list)
+		sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "restart one node", "kith status")
+
+		s.Leave("alpha")
+		s.start("alpha")
+		if problems := s.problems("alpha"); !strings.Contains(problems, "cannot reach alpha at 10.0.0.1:7100") {
+			s.t.Errorf("after its start, alpha says %q", problems)
+		}
+
+		// The operator does not wait.
+		for _, name := range trio[1:] {
+			s.Leave(name)
+			s.start(name)
+		}
+		sim.AwaitProblem(s.t, s.Cluster, s.Node("charlie"), "no leader", "entries of these voters have changed")
+		s.checkNeverSays("lost for good")
+
+		s.blockedPort.Store(0)
+		s.awaitClean(list)
+	})
+}
+
+// The hosts refuse at the new ports, which looks like voters that have stopped.
+func TestChangedEntriesExplainMissingVoters(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromFile, 1, func(s *site) {
+		list := s.right.Clone()
+		for _, p := range list.Peers[1:] {
+			p.ControlPort = 7100
+			s.Kill(p.Name)
+		}
+		s.deploy(list)
+		sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "entries of these voters have changed", "bravo and charlie")
+		s.checkNeverSays("kith recover")
+
+		s.deploy(s.right)
+		sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "kith recover")
+	})
+}
