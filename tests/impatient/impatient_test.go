@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 }
 
 // commonCalls work both in virtual time and on real sockets.
-var commonCalls = slices.Concat(keyCalls, limitCalls, lockCalls, messageCalls, shardCalls, nodeCalls, clientCalls, httpCalls)
+var commonCalls = slices.Concat(keyCalls, limitCalls, liveCalls, lockCalls, messageCalls, shardCalls, nodeCalls, clientCalls, httpCalls)
 
 // TestEachMoment makes one call at a time, in virtual time, and gives it up at each of its steps.
 func TestEachMoment(t *testing.T) {
@@ -47,6 +47,7 @@ func testEachMoment(t *testing.T, nodes int) {
 	for name, calls := range map[string][]call{
 		"keys":       keyCalls,
 		"limits":     limitCalls,
+		"live":       liveCalls,
 		"locks":      lockCalls,
 		"messages":   messageCalls,
 		"shards":     shardCalls,

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/forward"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/live"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -78,6 +79,7 @@ type replica struct {
 	api               *httpapi.Handler
 	toLeader, toOwner *forward.Handler
 	journals          *shard.Set
+	hub               func() *live.Hub
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -94,6 +96,7 @@ func (m *machine) run(node *kith.Node) {
 		toLeader: forward.Leader(node, leaders),
 		toOwner:  forward.Owner(node, owners, func(r *http.Request) string { return r.URL.RawQuery }),
 		journals: node.Shards(lasting+"-journals", shardCount),
+		hub:      sync.OnceValue(func() *live.Hub { return must(live.New(node, lasting)) }),
 		cancel:   cancel,
 	}
 
