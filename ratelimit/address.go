@@ -11,7 +11,7 @@ import (
 )
 
 // nat64 is the well-known prefix of RFC 6052. Its addresses end with an IPv4 address.
-var nat64 = netip.MustParsePrefix("64:ff9b::/96")
+const nat64 = "64:ff9b::/96"
 
 // ByAddress returns a function for [Limiter.Middleware] that takes the sender's IPv4 address, or its
 // IPv6 /64, as the client. A sender behind NAT64, in 64:ff9b::/96, counts as its IPv4 address.
@@ -73,7 +73,7 @@ func clientAt(addr netip.Addr) string {
 	switch {
 	case addr.Is4():
 		return addr.String()
-	case nat64.Contains(addr):
+	case addr.Is6() && netip.MustParsePrefix(nat64).Contains(addr):
 		bytes := addr.As16()
 		return netip.AddrFrom4([4]byte(bytes[12:])).String()
 	case addr.Is6():

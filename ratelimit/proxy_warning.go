@@ -14,7 +14,7 @@ var forwardingHeaders = []string{
 }
 
 // sharedSpace is the range of RFC 6598. Some clouds and VPNs use it as a private network.
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+const sharedSpace = "100.64.0.0/10"
 
 // warnIfProxy logs a warning if a refused client is probably a proxy, whose visitors share its limit.
 // clientOf is the function that has named the client.
@@ -43,7 +43,8 @@ func (l *Limiter) warnIfProxy(r *http.Request, client string, clientOf func(*htt
 func privatePeer(r *http.Request) (peer netip.Addr, ok bool) {
 	withPort, _ := netip.ParseAddrPort(r.RemoteAddr)
 	peer = withPort.Addr().Unmap().WithZone("")
-	return peer, peer.IsPrivate() || peer.IsLoopback() || peer.IsLinkLocalUnicast() || sharedSpace.Contains(peer)
+	return peer, peer.IsPrivate() || peer.IsLoopback() || peer.IsLinkLocalUnicast() ||
+		netip.MustParsePrefix(sharedSpace).Contains(peer)
 }
 
 // mayBeFromHeader reports whether ByAddress, if it trusts the peer, can find the peer's own client in
