@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -8,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith"
 	kithscs "github.com/kith-go/kith/contrib/scs"
+	"github.com/kith-go/kith/kv"
 )
 
 func TestSignOut(t *testing.T) {
@@ -103,6 +106,28 @@ func TestSignInsAreBounded(t *testing.T) {
 			t.Errorf("a refused sign-in has changed %v to %v", before, after)
 		}
 		s.signIn("ann")
+	})
+}
+
+func TestSignOutAtFullQuota(t *testing.T) {
+	forBoth(t, func(t *testing.T, s *service) {
+		laptop, _ := s.signIn("ann").listen(s.bravo)
+
+		node := s.cluster.Node("alpha")
+		const quota = 1 << 20
+		if _, err := node.KV().Set(t.Context(), "filler", make([]byte, quota)); err != nil {
+			t.Fatal(err)
+		}
+		if err := node.SetLimits(t.Context(), kith.Limits{StateBytes: quota}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := node.KV().Set(t.Context(), "more", nil); !errors.Is(err, kv.ErrQuota) {
+			t.Fatalf("the quota is not full: %v", err)
+		}
+
+		laptop.post(s.success, s.alpha+s.signOutRoute)
+		laptop.want(ended)
+		laptop.wantDenied(s.bravo)
 	})
 }
 
