@@ -99,7 +99,7 @@ func (s *site) logout(w http.ResponseWriter, r *http.Request) {
 			return s.sessions.Destroy(other)
 		})
 	}
-	if errors.Join(err, s.endSession(ctx)) != nil { // this session ends even if Iterate has failed
+	if errors.Join(err, s.endSession(ctx)) != nil { // also if Iterate has failed, as after a new secret
 		http.Error(w, "try again", http.StatusServiceUnavailable)
 	}
 }
@@ -115,11 +115,14 @@ func (s *site) endSession(ctx context.Context) error {
 	return errors.Join(err, s.hub.Disconnect(ctx, "user/"+user)) // tabs reconnect, and are checked again
 }
 
+// allow is a limit inside a handler. If it reports false, it has answered.
 func allow(w http.ResponseWriter, r *http.Request, limiter *ratelimit.Limiter, client string) bool {
 	result, err := limiter.Allow(r.Context(), client)
 	if err != nil {
 		http.Error(w, "try again", http.StatusServiceUnavailable)
-	} else if !result.Allowed {
+		return false
+	}
+	if !result.Allowed {
 		result.SetRetryAfter(w)
 		http.Error(w, "too many attempts", http.StatusTooManyRequests)
 	}

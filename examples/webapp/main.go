@@ -87,6 +87,10 @@ func readKey() ([]byte, error) {
 // run serves as one replica until a signal arrives, ctx ends or something fails.
 func run(ctx context.Context, cfg config) error {
 	settings := replica.Config{Node: cfg.node, API: httpapi.Config{HealthAddr: cfg.health}}
+	if cfg.health == "" {
+		settings.Linger = new(time.Duration(0)) // no load balancer has to notice a stop
+	}
+
 	return replica.Run(ctx, settings, func(_ context.Context, r *replica.Replica) error {
 		app, err := newApp(r.Node(), cfg)
 		if err != nil {
