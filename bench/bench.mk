@@ -64,6 +64,11 @@ bench-forward:
 bench-web: bench-redis
 	cd bench && CGO_ENABLED=0 $(GO) run ./web $(or $(ARGS),-time 500ms -rounds 8)
 
+# Compares server-sent events with Redis's pub/sub and centrifuge, in three minutes. ARGS=-quick is a smoke test.
+.PHONY: bench-live
+bench-live: bench-redis
+	cd bench && CGO_ENABLED=0 $(GO) run ./web/live $(or $(ARGS),-time 1s -rounds 6)
+
 # Measures locks beside bulk writes, retries and listers, in three minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-overload
 bench-overload:

@@ -25,6 +25,7 @@ var rivalNames = map[string]string{
 	"bare":       "the bare handler",
 	"capacity":   "kith at its capacity",
 	"celery":     "Celery",
+	"centrifuge": "centrifuge",
 	"dragonboat": "dragonboat",
 	"etcd":       "etcd",
 	"etcd-60s":   "etcd, TTL of 60 s",
@@ -37,6 +38,7 @@ var rivalNames = map[string]string{
 	"nats":       "NATS",
 	"plain":      "plain appends",
 	"proxy":      "`httputil.ReverseProxy`",
+	"pubsub":     "Redis's pub/sub",
 	"puts":       "fenced puts",
 	"request":    "`Request`",
 	"ring":       "ring",
@@ -88,6 +90,10 @@ var tables = []table{
 		{label: "each further session", figure: "memory of each further session"},
 		{label: "fixed part, with clients", figure: "memory of clients, fixed part", without: "redis-defaults"},
 		{label: "fixed part, with sessions", figure: "memory of sessions, fixed part", without: "redis-defaults"},
+	}},
+	{"live", "live", []string{"pubsub", "centrifuge"}, []row{
+		{label: "one topic, 10,000 streams", figure: liveToMany + ", CPU"},
+		{label: "a topic for each stream, 32 publishers", figure: liveFromMany + ", CPU"},
 	}},
 	{"million", "shuffled", nil, []row{
 		{label: "CPU time of a collection", figure: collectionCPU + inRandomOrder},
@@ -146,6 +152,23 @@ var tables = []table{
 		{label: "log entries per call, flood of one client", figure: floodOfOne},
 		{label: "the same, flood of new clients", figure: floodOfMany},
 	}},
+	{"live details", "live", []string{"pubsub", "centrifuge"}, []row{
+		{label: "one topic, 1,000 streams: CPU time", figure: liveToFew + ", CPU"},
+		{label: "delay, p50", figure: liveToFew + ", p50"},
+		{label: "delay, p99", figure: liveToFew + ", p99"},
+		{label: "one topic, 10,000 streams: CPU time", figure: liveToMany + ", CPU"},
+		{label: "delay, p50", figure: liveToMany + ", p50"},
+		{label: "delay, p99", figure: liveToMany + ", p99"},
+		{label: "a topic each, 32 publishers: CPU time", figure: liveFromMany + ", CPU"},
+		{label: "delay, p50", figure: liveFromMany + ", p50"},
+		{label: "delay, p99", figure: liveFromMany + ", p99"},
+		{label: "a topic each, one publisher: CPU time", figure: liveFromOne + ", CPU"},
+		{label: "delay, p50", figure: liveFromOne + ", p50"},
+		{label: "delay, p99", figure: liveFromOne + ", p99"},
+		{label: "lost deliveries, in all cases", figure: "live, lost"},
+		{label: "memory of an idle stream", figure: liveMemory},
+		{label: "memory of 10,000 streams, divided by 1,000", figure: "live, memory of ten times the streams, growth"},
+	}},
 	{"slow disk", "zones", []string{"etcd"}, []row{
 		{label: "put at a follower, p50", figure: slowDiskPut},
 		{label: "read at a follower, p50", figure: slowDiskRead},
@@ -202,6 +225,12 @@ const (
 	catchUpFactor = "peak memory after a catch-up to state"
 	limitedMemory = "peak memory after a catch-up with GOMEMLIMIT"
 
+	liveToFew    = "live, one topic, 1000 streams"
+	liveToMany   = "live, one topic, 10000 streams"
+	liveFromMany = "live, a topic each, 32 publishers"
+	liveFromOne  = "live, a topic each, 1 publisher"
+	liveMemory   = "live, memory of an idle stream"
+
 	millionPuts    = "puts among a million keys"
 	collectionCPU  = "CPU of a collection with a million keys"
 	millionMemory  = "memory per million keys in one server"
@@ -236,6 +265,10 @@ var targets = []target{
 	{"redis", allowedCalls, []int{64}, []float64{2}},
 	{"redis-defaults", sessionLoads, []int{64}, []float64{1}},
 	{"redis-defaults", sessionTouches, []int{64}, []float64{1.2}},
+	{"centrifuge", liveToFew + ", CPU", nil, []float64{1}},
+	{"centrifuge", liveToMany + ", CPU", nil, []float64{1}},
+	{"pubsub", liveFromMany + ", CPU", nil, []float64{0.5}},
+	{"pubsub", liveMemory, nil, []float64{0.91}},
 	{"dragonboat", "puts leader", []int{256}, []float64{1.15}},
 	{"baseline", millionPuts, []int{64}, []float64{1.3}},
 	{"baseline", collectionCPU, nil, []float64{1.5}},

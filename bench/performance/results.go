@@ -46,7 +46,7 @@ func (f figure) moreIsBetter() bool {
 var figureLine = regexp.MustCompile(`^(.+?)(?: vs \S+)?: kith ` + valuePattern +
 	`(?: (\S+) ` + valuePattern + ` ratio (\S+)(?: \((\S+) to (\S+)\))?)?$`)
 
-const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| bytes| KiB| MiB| goroutines| sockets|)`
+const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| µs| ms| s| %| bytes| KiB| MiB| goroutines| sockets|)`
 
 // parseResult parses the output of a suite and ignores its tables and notes. It fails if a figure
 // has two values, as when the output of two runs is combined.

@@ -81,6 +81,14 @@ var suites = []suite{
 		limit:     8 * time.Minute,
 	},
 	{
+		name:  "live",
+		dir:   "web/live",
+		short: "-time 1s -rounds 6",
+		long:  "-time 3s -rounds 15",
+		smoke: "-quick",
+		limit: 7 * time.Minute,
+	},
+	{
 		name:      "zones",
 		dir:       "kv",
 		selection: []string{"-systems", "kith,etcd,dragonboat", "-only", `^zones|^idle|^slow`},

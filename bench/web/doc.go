@@ -1,5 +1,6 @@
 // Command web compares kith's rate limits and sessions with their counterparts for Redis. It needs
-// Linux and Redis 7.2 or later. Run it with "make bench-web".
+// Linux and Redis 7.2 or later. Run it with "make bench-web". Directory live has the benchmark of
+// server-sent events.
 //
 // # Systems
 //
