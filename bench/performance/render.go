@@ -119,7 +119,8 @@ func markdown(head []string, lines [][]string, align string) string {
 	return b.String()
 }
 
-// build describes what was measured where. If the suites differ, it names those with each value.
+// build describes what was measured where. If the suites differ, it names those with each value,
+// except for the most common one.
 func (all results) build() string {
 	var lines [][]string
 	for _, key := range []string{"commit", "build", "machine", "date"} {
@@ -135,6 +136,8 @@ func (all results) build() string {
 		}
 
 		if len(values) > 1 {
+			slices.SortStableFunc(values, func(a, b string) int { return len(suitesOf[a]) - len(suitesOf[b]) })
+			suitesOf[values[len(values)-1]] = []string{"the other suites"}
 			for i, value := range values {
 				values[i] = fmt.Sprintf("%s (%s)", value, strings.Join(suitesOf[value], ", "))
 			}

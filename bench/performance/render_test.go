@@ -111,7 +111,7 @@ func TestRunsAreDescribed(t *testing.T) {
 
 	got := all.build() + all.settings()
 	for _, want := range []string{
-		"| commit | aaa (kv, msg); bbb (lock) |",
+		"| commit | bbb (lock); aaa (the other suites) |",
 		"| build | go1 |",
 		"| compared with | etcd v3, ZooKeeper 3 |",
 		"| kv | `-time 1s` |",
