@@ -23,7 +23,11 @@ func main() {
 }
 
 func run(_ context.Context, r *replica.Replica) error {
-	r.Go(func(ctx context.Context) error { return printMembers(ctx, r.Node()) })
+	r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
+		printing, cancel := context.WithCancel(ctx)
+		go func() { <-stop; cancel() }() // with Go, the replica would also print its own departure
+		return printMembers(printing, r.Node())
+	})
 	return r.Wait()
 }
 

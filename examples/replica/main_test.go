@@ -17,4 +17,7 @@ func TestReplica(t *testing.T) {
 	bravo.Terminate()
 	alpha.AwaitLine("bravo left")
 	alpha.Terminate()
+	if bravo.HasPrinted("bravo leaving") {
+		t.Error("bravo has printed its own departure")
+	}
 }
