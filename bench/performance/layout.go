@@ -114,9 +114,6 @@ var tables = []table{
 		{label: "put at the leader, p99", figure: "zones: put p99 at the leader"},
 		{label: "read at the leader, p99", figure: "zones: read p99 at the leader"},
 	}},
-	{"overload", "overload", []string{"etcd"}, []row{
-		{label: "acquire and release, p99", figure: overloadedLock},
-	}},
 	{"busy programs", "busy", []string{"etcd", "etcd-60s"}, []row{
 		{label: inRamp, figure: inRamp},
 		{label: inStep, figure: inStep, without: "etcd-60s"},
@@ -168,6 +165,9 @@ var tables = []table{
 		{label: "lost deliveries, in all cases", figure: "live, lost"},
 		{label: "memory of an idle stream", figure: liveMemory},
 		{label: "memory of 10,000 streams, divided by 1,000", figure: "live, memory of ten times the streams, growth"},
+	}},
+	{"overload", "overload", []string{"etcd"}, []row{
+		{label: "acquire and release, p99", figure: overloadedLock},
 	}},
 	{"slow disk", "zones", []string{"etcd"}, []row{
 		{label: "put at a follower, p50", figure: slowDiskPut},
