@@ -47,6 +47,7 @@ func (a *session) signOut(s *site) {
 }
 
 func TestSignOutEndsTheStreamForGood(t *testing.T) {
+	long.Test(t)
 	var ann session
 	runSite(t, ann.site(), func(s *site) {
 		b := s.open("bravo")
@@ -62,6 +63,7 @@ func TestSignOutEndsTheStreamForGood(t *testing.T) {
 }
 
 func TestSignOutBetweenCheckAndServe(t *testing.T) {
+	long.Test(t)
 	tests := map[string]func(*site){
 		"remembered": func(*site) {},
 		"forgotten":  func(s *site) { s.overflowRing("busy") },
@@ -103,6 +105,7 @@ func TestSignOutBetweenCheckAndServeOfAReconnect(t *testing.T) {
 }
 
 func TestAdmittedTabsMissNothingAtDisconnect(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		ann, bob := s.open("bravo", "ann", "news"), s.open("bravo", "bob", "news")
 		s.must(s.hub("alpha").Disconnect(s.ctx, "ann", "eve"))

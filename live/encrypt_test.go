@@ -69,6 +69,7 @@ func TestKeyRotationCausesNoReload(t *testing.T) {
 }
 
 func TestUnreadableEventGivesReloadAndWarning(t *testing.T) {
+	long.Test(t)
 	tests := map[string]struct{ writer, reader []live.Option }{
 		"unknown encryption key": {encrypt(1), encrypt(2)},
 		"not encrypted":          {nil, encrypt(2)},

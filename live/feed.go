@@ -42,25 +42,31 @@ func (f *feed) run(ctx context.Context) {
 	defer probe.Wait()
 	probe.Go(func() { f.probe(ctx) })
 
-	// No request to this hub has begun yet, so none can have missed an earlier Disconnect.
-	var unseenDisconnect time.Time
 	backoff := retry.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
-	for {
-		w := &follower{feed: f, unseenDisconnect: unseenDisconnect}
+	for hadRing := false; ; {
+		w := &follower{feed: f}
+		if hadRing { // the first ring reaches back to before the hub's first request
+			w.unseenDisconnect = time.Now()
+		}
 		err := w.run(ctx)
 		f.update(nil, 0)
 
-		if err != nil && ctx.Err() == nil {
+		if isFault(ctx, err) {
 			f.reports.report(watchFailed, err)
 		}
 		if w.ring != nil {
+			hadRing = true
 			backoff.Reset()
 		}
 		if !backoff.Sleep(ctx) {
 			return
 		}
-		unseenDisconnect = time.Now()
 	}
+}
+
+// isFault reports whether err has another cause than a stop of the node, whose context is ctx.
+func isFault(ctx context.Context, err error) bool {
+	return err != nil && ctx.Err() == nil && !errors.Is(err, kith.ErrClosed)
 }
 
 // update sets the current ring and its revision. It closes a ring that it replaces.
@@ -89,9 +95,12 @@ func (f *feed) probe(ctx context.Context) {
 			continue
 		}
 
-		if _, err := f.sync(ctx); err != nil && ctx.Err() == nil {
-			f.reports.report(notUpToDate, err)
+		_, err := f.sync(ctx)
+		if err != nil {
 			r.endStreams()
+		}
+		if isFault(ctx, err) {
+			f.reports.report(notUpToDate, err)
 		}
 	}
 }

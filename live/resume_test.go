@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/live"
 )
@@ -80,6 +81,7 @@ func TestNewEventSourceContinues(t *testing.T) {
 }
 
 func TestHeartbeatsKeepAQuietTabInTheRing(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		b := newTab("quiet")
 		s.goroutines.Go(func() { s.visit(b, "bravo", 20*time.Second) })
@@ -95,6 +97,7 @@ func TestHeartbeatsKeepAQuietTabInTheRing(t *testing.T) {
 }
 
 func TestTabBehindTheRingReloads(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		b := s.visited("t")
 		s.publish("alpha", "t", "forgotten")
@@ -144,6 +147,7 @@ func TestOrderOfTopicsDoesNotMatter(t *testing.T) {
 }
 
 func TestReplicaThatLags(t *testing.T) {
+	long.Test(t)
 	for _, lag := range []time.Duration{time.Second, 20 * time.Second} {
 		runSite(t, siteOptions{}, func(s *site) {
 			b := s.visited("t")
@@ -187,6 +191,7 @@ func TestNewReplicaReplaysTheHistory(t *testing.T) {
 }
 
 func TestEventsThatLeftTheHistory(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{cluster: kithtest.Options{SnapshotBytes: 4 << 10}}, func(s *site) {
 		displace := s.shortenHistory()
 		offline, cutOff := s.visited("t"), s.open("charlie", "t")
@@ -215,6 +220,7 @@ func TestEventsThatLeftTheHistory(t *testing.T) {
 }
 
 func TestKeyIsOverwrittenOrDeleted(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		b, store := s.open("bravo", "t"), s.Node("alpha").KV()
 

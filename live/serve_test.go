@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/live"
 	"github.com/kith-go/kith/metrics"
 	"github.com/kith-go/kith/replica"
@@ -35,6 +36,7 @@ func (s *site) stall(b *tab, replica string) *http.Response {
 }
 
 func TestSlowBrowserDelaysNobody(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		fast, slow := s.open("alpha", "t"), newTab("t")
 		reply := s.stall(slow, "alpha")
@@ -56,6 +58,7 @@ func TestSlowBrowserDelaysNobody(t *testing.T) {
 }
 
 func TestBrowserThatReadsNothingIsDropped(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		s.stall(newTab("t"), "alpha")
 		time.Sleep(20 * time.Second)
@@ -79,6 +82,9 @@ func TestShutdownEndsStreams(t *testing.T) {
 		s.publish("alpha", "quiet", "1")
 		time.Sleep(2 * time.Second)
 		s.expect(b, reload, "1")
+		if s.log.count("live:") > 0 {
+			s.t.Error("a stop has caused a warning")
+		}
 	})
 }
 
@@ -136,6 +142,7 @@ func TestReplicaWithoutMajorityEndsStreams(t *testing.T) {
 }
 
 func TestElectionEndsNoStream(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		s.must(s.Node("alpha").TransferLeader(s.ctx, "alpha"))
 		b := s.open("bravo", "t")
@@ -181,6 +188,7 @@ func (s *site) reads(replica string) int {
 }
 
 func TestEventsAndHeartbeatsNeedNoRead(t *testing.T) {
+	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {
 		readsInAMinute := func(events int) int {
 			time.Sleep(5 * time.Second) // the metric lags
@@ -268,6 +276,7 @@ func TestHiddenFlushIsRefused(t *testing.T) {
 }
 
 func TestStreamsOutlastTheTimeoutsThroughMiddleware(t *testing.T) {
+	long.Test(t)
 	for _, wrap := range []func(http.ResponseWriter) http.ResponseWriter{
 		func(w http.ResponseWriter) http.ResponseWriter { return w },
 		func(w http.ResponseWriter) http.ResponseWriter { return unwrapWriter{w} },
@@ -287,6 +296,7 @@ func TestStreamsOutlastTheTimeoutsThroughMiddleware(t *testing.T) {
 }
 
 func TestHiddenDeadlineLosesNoEvent(t *testing.T) {
+	long.Test(t)
 	runSite(t, withWriter(func(w http.ResponseWriter) http.ResponseWriter { return flushWriter{w} }), func(s *site) {
 		b := s.open("bravo", "t")
 		for _, data := range []string{"1", "2", "3"} {
@@ -303,6 +313,7 @@ func TestHiddenDeadlineLosesNoEvent(t *testing.T) {
 }
 
 func TestTopicsOfAStream(t *testing.T) {
+	long.Test(t)
 	most := make([]string, live.MaxTopics)
 	for i := range most {
 		most[i] = fmt.Sprint("secret", i)

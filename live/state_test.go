@@ -85,6 +85,7 @@ func (w *discardingWriter) Write(b []byte) (int, error) {
 }
 
 func TestStateIsNotCopied(t *testing.T) {
+	long.Test(t)
 	const size = 16 << 20
 	runSite(t, siteOptions{}, func(s *site) {
 		for _, state := range []string{strings.Repeat("x", size), strings.Repeat("1234567\n", size/8)} {

@@ -3,6 +3,7 @@ package impatient
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 
@@ -47,6 +48,9 @@ func (c *caller) reachedHub(since kv.Revision) bool {
 	until := c.markHub()
 	for change, err := range c.KV().WatchKey(c.patient, hubKey, since) {
 		check(err)
+		if change.Kind == kv.Resync {
+			check(errors.New("the history no longer has the call"))
+		}
 		if found := bytes.Contains(change.Value, c.body()); found || change.Revision >= until {
 			return found
 		}
