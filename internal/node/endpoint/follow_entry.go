@@ -102,13 +102,13 @@ func (e *Endpoint) hasFormer(machine []netip.Addr) bool {
 // and it listens beyond loopback.
 func (e *Endpoint) ChecksEntry() bool { return e.entry.enabled }
 
-// IsEntryNew reports whether the node is on trial although its machine still has an address that has
-// worked. It then checks its entry before it announces an address.
-func (e *Endpoint) IsEntryNew() bool {
+// FormerIP returns the address that was confirmed in an earlier run, if the node is on trial and its
+// machine still has that address. The node then checks its entry before gossip starts.
+func (e *Endpoint) FormerIP() (ip netip.Addr, ok bool) {
 	c := &e.entry
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.onTrial && e.hasFormer(e.cfg.Host.Addresses)
+	return c.former.Addr(), c.onTrial && e.hasFormer(e.cfg.Host.Addresses)
 }
 
 // Answered returns the control address at which a peer has last answered in an earlier run, zero if

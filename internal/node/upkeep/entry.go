@@ -24,13 +24,17 @@ const (
 // called before gossip starts. It returns at once for other nodes, and otherwise blocks for three
 // seconds at most, unless nodes are late.
 func (n Node) ChooseAddress(ctx context.Context) {
-	if !n.Endpoint.IsEntryNew() {
+	former, ok := n.Endpoint.FormerIP()
+	if !ok {
 		return
 	}
 
+	// A member that greets this node meanwhile dials the address in its answer.
+	n.Link.Advertise(former)
+
 	ctx, cancel := late.From(ctx).WithTimeout(ctx, chooseTimeout, 2*late.Question)
 	defer cancel()
-	next, _ := n.checkEntry(ctx, true)
+	next, _ := n.checkEntry(ctx, n.Endpoint.Advertise, true)
 	n.Link.Advertise(next)
 }
 
@@ -67,7 +71,7 @@ func (n Node) followEntry(ctx context.Context) {
 		}
 
 		current := n.Link.Addr().Addr()
-		next, again := n.checkEntry(ctx, false)
+		next, again := n.checkEntry(ctx, current, false)
 		if next != current {
 			n.readvertise(ctx, next, n.Gossip.Move)
 		}
@@ -80,11 +84,11 @@ func (n Node) followEntry(ctx context.Context) {
 }
 
 // checkEntry calls [endpoint.Endpoint.CheckEntry], and logs a verdict that has changed.
-func (n Node) checkEntry(ctx context.Context, quick bool) (next netip.Addr, again bool) {
+func (n Node) checkEntry(ctx context.Context, current netip.Addr, quick bool) (next netip.Addr, again bool) {
 	e, list := n.Endpoint, n.List.Get()
 	listed, before := e.ListedIP(list), e.EntryState(list)
 
-	next, again = e.CheckEntry(list, n.Link.Addr().Addr(), func(ips []netip.Addr) endpoint.Poll {
+	next, again = e.CheckEntry(list, current, func(ips []netip.Addr) endpoint.Poll {
 		reached, complete := n.Raft.Mover().Poll(ctx, listing.Poll{IPs: ips, Former: e.FormerContacts(), Quick: quick})
 		if e.ListedIP(n.List.Get()) != listed { // the node must not move to an address that is no longer listed
 			return endpoint.Poll{}

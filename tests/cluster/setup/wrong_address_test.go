@@ -101,6 +101,21 @@ func TestUnreachedEntryIsReported(t *testing.T) {
 	}
 }
 
+// The members still have the right list, and greet the node while it checks its entry.
+func TestCallsContinueAfterWrongStart(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromURL, 1, func(s *site) {
+		s.publish(s.listWith(typo, trio...))
+		s.Leave("alpha")
+		s.start("alpha")
+
+		for range 30 {
+			time.Sleep(500 * time.Millisecond)
+			sim.TakesAtMost(s.t, time.Second, "calls", func() { sim.CheckAllRequests(s.t, s.Cluster) })
+		}
+	})
+}
+
 func TestAllStartWithWrongAddresses(t *testing.T) {
 	long.Test(t)
 	withSite(t, fromFile, 1, func(s *site) {
