@@ -5,13 +5,14 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 )
 
-// forwardingHeaders show that a request has passed a proxy. The names are in canonical form.
-var forwardingHeaders = []string{
-	"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "Forwarded", "Via",
-	"X-Real-Ip", "X-Client-Ip", "True-Client-Ip", "Cf-Connecting-Ip",
-}
+// These headers show that a request has passed a proxy. The names are in canonical form.
+var (
+	addressHeaders = []string{"X-Forwarded-For", "X-Real-Ip", "X-Client-Ip", "True-Client-Ip", "Cf-Connecting-Ip"}
+	otherHeaders   = []string{"X-Forwarded-Host", "X-Forwarded-Proto", "Forwarded", "Via"}
+)
 
 // sharedSpace is the range of RFC 6598. Some clouds and VPNs use it as a private network.
 const sharedSpace = "100.64.0.0/10"
@@ -19,7 +20,8 @@ const sharedSpace = "100.64.0.0/10"
 // warnIfProxy logs a warning if a refused client is probably a proxy, whose visitors share its limit.
 // clientOf is the function that has named the client.
 func (l *Limiter) warnIfProxy(r *http.Request, client string, clientOf func(*http.Request) string) {
-	if !slices.ContainsFunc(forwardingHeaders, func(name string) bool { return len(r.Header[name]) > 0 }) {
+	has := func(name string) bool { return len(r.Header[name]) > 0 }
+	if !slices.ContainsFunc(addressHeaders, has) && !slices.ContainsFunc(otherHeaders, has) {
 		return
 	}
 
@@ -47,11 +49,16 @@ func privatePeer(r *http.Request) (peer netip.Addr, ok bool) {
 		netip.MustParsePrefix(sharedSpace).Contains(peer)
 }
 
-// mayBeFromHeader reports whether ByAddress, if it trusts the peer, can find the peer's own client in
-// X-Forwarded-For. That happens to a visitor on the proxy's machine, or in its IPv6 /64.
+// mayBeFromHeader reports whether the peer's client may be a visitor that a header names. Middleware
+// can copy a header into RemoteAddr, and add a port. ByAddress returns the client of a trusted peer
+// for a visitor on the proxy's machine, or in its IPv6 /64.
 func mayBeFromHeader(r *http.Request, peer netip.Addr) bool {
 	client := clientAt(peer)
+	if !peer.IsLoopback() {
+		return isInHeaders(r, client)
+	}
 
+	// With two proxies on this machine, the headers of every request name loopback.
 	var earliest netip.Addr
 	for earliest = range forwardedFor(r) {
 		if earliest != peer && clientAt(earliest) == client {
@@ -59,6 +66,20 @@ func mayBeFromHeader(r *http.Request, peer netip.Addr) bool {
 		}
 	}
 	return earliest == peer // ByAddress skips a proxy's address unless no other precedes it
+}
+
+// isInHeaders reports whether one of the addressHeaders has an address of the client.
+func isInHeaders(r *http.Request, client string) bool {
+	for _, name := range addressHeaders {
+		for _, line := range r.Header[name] {
+			for entry := range strings.SplitSeq(line, ",") {
+				if clientAt(parseAddr(strings.TrimSpace(entry))) == client {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // isByAddress reports whether ByAddress has returned the function. Other functions return "" for
