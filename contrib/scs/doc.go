@@ -37,7 +37,8 @@
 //
 // A replica that lacks the encryption key of a session treats the session as absent, and logs a
 // warning. Its user is signed out, and can sign in again. The session stays stored until it expires
-// or you delete it. Until then Iterate fails, and the session returns if its encryption key does.
+// or you delete it, even after a sign-out on that replica. Until then Iterate fails, and the session
+// returns if its encryption key does.
 //
 // # Sign-out
 //

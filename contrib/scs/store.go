@@ -81,7 +81,8 @@ func Timeout(timeout time.Duration) Option { return func(s *Store) { s.timeout =
 // sign-out applies at once.
 //
 // A session is always written if its expiry becomes earlier, or if less than half of the requested
-// time is left. So even with a large d, a session outlasts a pause of half the IdleTimeout.
+// time is left. So even with a large d, a session outlasts a pause of half the IdleTimeout, or of
+// half its remaining Lifetime if that is shorter.
 //
 // With another Codec than scs's default, a session is unchanged only if its bytes are. The default
 // of d is 0, with which each commit is a write. It must not be negative.
