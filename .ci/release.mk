@@ -126,7 +126,7 @@ test-httpstack: build-staticcheck ## test forwarding with gin, echo, gorilla, gR
 
 # Runs three processes of examples/webapp behind the manual's haproxy, with Chromium.
 .PHONY: test-web
-test-web: tools balancers ## test examples/webapp through a deploy and an outage, in a browser
+test-web: tools hosts-tools balancers ## test examples/webapp through a deploy and an outage, in a browser
 	$(RUN) in tests/web . -timeout 30m -run '^Test(Webapp|Live)'
 
 # The tests of the benchmarks, which run each of them briefly.
