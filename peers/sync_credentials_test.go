@@ -28,6 +28,7 @@ func serveWithToken(t *testing.T) string {
 
 func TestSyncerSendsToken(t *testing.T) {
 	home := serveWithToken(t)
+	named := func(host string) string { return strings.Replace(home, "127.0.0.1", host, 1) }
 	for _, cfg := range []SyncerConfig{
 		{URL: home, Token: testToken},
 		{URL: home, Token: testToken + "\r\n"},
@@ -36,6 +37,7 @@ func TestSyncerSendsToken(t *testing.T) {
 		{URL: home, Token: testToken, Client: new(http.Client)},
 		{URL: home + "?to=/moved", Token: testToken},
 		{URL: home + "?to=" + home + "/moved", Token: testToken},
+		{URL: named("LocalHost") + "?to=" + named("localhost"), Token: testToken},
 		{URL: strings.Replace(home, "//", "//ann:password@", 1), Token: testToken},
 	} {
 		s, err := NewSyncer(cfg)

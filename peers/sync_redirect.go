@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -53,14 +54,23 @@ func (r *redirects) check(req *http.Request, via []*http.Request) error {
 			return fmt.Errorf("refusing a redirect to another server, %s: the transport of SyncerConfig.Client may add credentials", to)
 		}
 		r.last = to
-	} else if req.URL.User == nil {
-		req.URL.User = via[len(via)-1].URL.User // net/http keeps it only for a relative Location
+	} else {
+		keepCredentials(req, via)
 	}
 
 	if r.base.CheckRedirect == nil {
 		return nil
 	}
 	return r.base.CheckRedirect(req, via)
+}
+
+// keepCredentials restores the credentials that net/http drops in a redirect within the origin: the URL's
+// user if the Location is absolute, and the token if the host name has another case.
+func keepCredentials(req *http.Request, via []*http.Request) {
+	req.URL.User = cmp.Or(req.URL.User, via[len(via)-1].URL.User)
+	if token := via[0].Header.Get("Authorization"); token != "" {
+		req.Header.Set("Authorization", token)
+	}
 }
 
 // RoundTrip implements http.RoundTripper. It sees the headers that a cookie jar or the caller's
