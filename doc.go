@@ -127,9 +127,9 @@
 // A node reads these environment variables. Fields of [Config] take precedence.
 //
 //   - PEERS_PATH is the peers file.
-//   - PEERS_SYNC_URL and PEERS_SYNC_APIKEY are the URL and the key of a server that provides the
-//     list, unless Config.Peers is set. The peers file is then a copy. HTTPS_PROXY, HTTP_PROXY and
-//     NO_PROXY apply to these requests.
+//   - PEERS_SYNC_URL is a server that provides the list, unless Config.Peers is set. The peers file
+//     is then a copy. PEERS_SYNC_APIKEY is the server's API key, and PEERS_SYNC_TOKEN its bearer
+//     token. HTTPS_PROXY, HTTP_PROXY and NO_PROXY apply to these requests.
 //   - KITH_KEY_FILE is the file with the cluster key.
 //   - STATE_DIRECTORY and XDG_STATE_HOME determine the default of Config.Dir.
 //   - HOME is used for the default places of the peers file and the state.
