@@ -1,15 +1,17 @@
 // Command config prints settings that all replicas share, and prints them again after each
 // change. To change them, start a replica with -set '{"motd":"good morning"}' or run
-// `kith set config/app '{"motd":"good morning"}'` on a host with an agent.
+// `kith set config/app '{"motd":"good morning"}'` on the host of a replica.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/replica"
 )
@@ -42,7 +44,9 @@ func run(ctx context.Context, r *replica.Replica, set string) error {
 			return err
 		}
 		if _, err := config.Set(ctx, "app", s); err != nil {
-			return err // an error of Set says whether the write may have taken effect
+			// The error says whether the write may have taken effect. With %w, Run would
+			// treat a write that a signal has interrupted as a clean stop.
+			return fmt.Errorf("-set: %v", err)
 		}
 	}
 
@@ -50,20 +54,19 @@ func run(ctx context.Context, r *replica.Replica, set string) error {
 	return r.Wait()
 }
 
-// printSettings prints the settings after each change, until ctx ends or the watch fails.
+// printSettings prints the settings after each change, until the node ends or the watch fails.
 func printSettings(ctx context.Context, config *kv.View[settings]) error {
 	var last error
 	for change, err := range config.Watch(ctx, 0) {
 		last = err
 		switch {
+		case errors.Is(err, kith.ErrClosed):
+			return err // during a stop, this is no failure
 		case err != nil:
 			log.Print(err) // invalid JSON does not end the watch; other errors do
 		case change.Kind == kv.Written && change.Key == "app":
 			fmt.Printf("settings at revision %d: %+v\n", change.Revision, change.Value)
 		}
-	}
-	if ctx.Err() != nil {
-		return nil
 	}
 	return fmt.Errorf("the watch has ended: %w", last)
 }

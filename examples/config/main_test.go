@@ -1,6 +1,8 @@
 package main
 
 import (
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
@@ -15,5 +17,22 @@ func TestConfig(t *testing.T) {
 	p.Terminate()
 	if lines := p.Lines(); len(lines) != 1 {
 		t.Errorf("it printed %q, want one line", lines)
+	}
+	if logged := p.Stderr.String(); strings.Contains(logged, "watch") {
+		t.Errorf("a clean stop has logged an error: %s", logged)
+	}
+}
+
+// TestInterruptedWrite: a stop before the cluster has formed reports that -set has written nothing.
+func TestInterruptedWrite(t *testing.T) {
+	c := replicas.Loopback(t)
+	p := c.Start("alpha", "-set", "{}")
+	c.AwaitAPI("alpha")
+
+	if err := p.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if code := p.AwaitExit(t); code != 1 || !strings.Contains(p.Stderr.String(), "(not done)") {
+		t.Errorf("got exit code %d, want 1 and the outcome of the write", code)
 	}
 }

@@ -103,6 +103,15 @@ func (c *Cluster) Start(name string, args ...string) *Process {
 	return c.Run(name, append([]string{"-name", name}, args...)...)
 }
 
+// AwaitAPI waits until the replica with this name has started its node and its API.
+func (c *Cluster) AwaitAPI(name string) {
+	c.t.Helper()
+	Await(c.t, name+" serves its API", func() bool {
+		files, _ := filepath.Glob(filepath.Join(c.dir, "*", name, "http.url"))
+		return len(files) > 0
+	})
+}
+
 // Await calls ok repeatedly until it returns true, and fails the test after a minute. It must be
 // called from the test's goroutine.
 func Await(t testing.TB, what string, ok func() bool) {
