@@ -68,6 +68,24 @@ func TestKeyRotationCausesNoReload(t *testing.T) {
 	})
 }
 
+// A second write of a value would publish its events again.
+func TestReencryptRepeatsNoEvent(t *testing.T) {
+	oldKey, newKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
+	opts := map[string][]live.Option{"alpha": encrypt(1, 2), "bravo": encrypt(2, 1), "charlie": encrypt(2, 1)}
+	runSite(t, siteOptions{hub: func(name string) []live.Option { return opts[name] }}, func(s *site) {
+		b := s.open("bravo", "t")
+		s.publish("alpha", "t", "once")
+
+		keyring, err := kv.NewKeyring(newKey, oldKey)
+		s.must(err)
+		written, err := s.Node("bravo").KV().Reencrypt(s.ctx, "", keyring)
+		s.expect(b, reload, "once")
+		if written != 0 || err == nil || !strings.Contains(err.Error(), hubKey) {
+			s.t.Errorf("Reencrypt has written %d values, with the error %v", written, err)
+		}
+	})
+}
+
 func TestUnreadableEventGivesReloadAndWarning(t *testing.T) {
 	long.Test(t)
 	tests := map[string]struct{ writer, reader []live.Option }{

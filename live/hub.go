@@ -35,12 +35,13 @@ type options struct {
 
 // Encrypt encrypts the topics, names and data of events before they are stored, as [kv.Encrypted]
 // does. All replicas need the keyring. To rotate it, first deploy the new key in the second place,
-// then in the first, and then remove the old key.
+// then in the first, and then remove the old key. Events need no [kv.Store.Reencrypt], which
+// skips the hub's key with an error.
 //
 // A replica that cannot decrypt an event logs a warning and ends its streams, which then reload.
 // That also happens during the deploy that adds or removes this option.
 func Encrypt(keyring *kv.Keyring) Option {
-	return func(o *options) { o.codec = kv.Encrypted[[]record](keyring, recordCodec{}) }
+	return func(o *options) { o.codec = encryptedCodec{kv.Encrypted[[]record](keyring, recordCodec{})} }
 }
 
 // New returns a hub that works until the node ends. Call it once for each name, and keep the hub.

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -114,6 +115,24 @@ func (recordCodec) Decode(value []byte) ([]record, error) {
 		return nil, err
 	}
 	return records, nil
+}
+
+// encryptedCodec is the kv.Codec of a hub with Encrypt. It puts encryptedMark before the value of
+// kv.Encrypted, so that kv.Store.Reencrypt does not write it again, which would repeat its events.
+type encryptedCodec struct{ inner kv.Codec[[]record] }
+
+const encryptedMark = "\x00"
+
+func (c encryptedCodec) Encode(records []record) ([]byte, error) {
+	value, err := c.inner.Encode(records)
+	if err != nil {
+		return nil, err
+	}
+	return append([]byte(encryptedMark), value...), nil
+}
+
+func (c encryptedCodec) Decode(value []byte) ([]record, error) {
+	return c.inner.Decode(bytes.TrimPrefix(value, []byte(encryptedMark)))
 }
 
 // decoder reads the fields of a value. Once err is set, its results mean nothing.
