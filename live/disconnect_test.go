@@ -21,11 +21,16 @@ type session struct {
 	ended atomic.Bool
 	// afterCheck runs between a successful check and Serve, unless it is nil.
 	afterCheck func(*site)
+	// timed makes the handler set CheckBegan.
+	timed bool
 }
 
 func (a *session) site() siteOptions {
 	return siteOptions{handler: func(s *site, _ *kith.Node, hub *live.Hub, w http.ResponseWriter, r *http.Request) {
 		var stream live.Stream
+		if a.timed {
+			stream.CheckBegan = time.Now()
+		}
 		if !a.ended.Load() {
 			stream.Topics = []string{"ann", "news"}
 			if a.afterCheck != nil {
@@ -118,6 +123,60 @@ func TestAdmittedTabsMissNothingAtDisconnect(t *testing.T) {
 			s.t.Errorf("%d requests, want a second one only from ann", n)
 		}
 	})
+}
+
+func TestSignOutDuringASlowCheck(t *testing.T) {
+	long.Test(t)
+	for name, tabOf := range map[string]func(*site, ...string) *tab{
+		"new stream": func(*site, ...string) *tab { return newTab() },
+		"reconnect":  (*site).visited,
+	} {
+		t.Run(name, func(t *testing.T) {
+			ann := session{timed: true}
+			runSite(t, ann.site(), func(s *site) {
+				b := tabOf(s)
+				ann.afterCheck = func(s *site) {
+					ann.signOut(s)
+					time.Sleep(time.Minute)
+				}
+
+				s.keepOpen(b, "bravo")
+				time.Sleep(2 * time.Minute)
+				s.expect(b, reload, denied)
+			})
+		})
+	}
+}
+
+func TestDisconnectBeforeTheCheckEndsNoStream(t *testing.T) {
+	ann := session{timed: true}
+	runSite(t, ann.site(), func(s *site) {
+		s.must(s.hub("alpha").Disconnect(s.ctx, "ann"))
+		time.Sleep(100 * time.Millisecond)
+
+		if lasted := s.visit(newTab(), "bravo", time.Second); lasted < time.Second {
+			s.t.Errorf("the stream has ended after %v", lasted)
+		}
+	})
+}
+
+// A reconnect takes about a second, so one for each Disconnect would delay the events without bound.
+func TestManyDisconnectsShareAReconnect(t *testing.T) {
+	for timed, delay := range map[bool]time.Duration{true: 4 * time.Second, false: 14 * time.Second} {
+		ann := session{timed: timed}
+		runSite(t, ann.site(), func(s *site) {
+			b, want := s.open("bravo"), []string{reload}
+			for i := range 60 {
+				s.must(s.hub("alpha").Disconnect(s.ctx, "news"))
+				s.publish("alpha", "news", fmt.Sprint(i))
+				want = append(want, fmt.Sprint(i))
+				time.Sleep(50 * time.Millisecond)
+			}
+
+			time.Sleep(delay)
+			s.expect(b, want...)
+		})
+	}
 }
 
 func TestDisconnectWithFullQuota(t *testing.T) {

@@ -7,7 +7,7 @@
 //	hub, err := live.New(node, "shop")
 //	...
 //	mux.HandleFunc("GET /api/events", func(w http.ResponseWriter, r *http.Request) {
-//		var stream live.Stream // without topics, the stream is denied
+//		stream := live.Stream{CheckBegan: time.Now()} // without topics, it is denied
 //		if user := signedIn(r); user != "" {
 //			stream.Topics = []string{"user/" + user, "news"}
 //			stream.State = func(ctx context.Context) (string, error) { return ordersAsJSON(ctx, user) }

@@ -153,22 +153,22 @@ func (r *ring) numberAfter(p position) (int64, bool) {
 	return r.first + int64(i) + 1, found
 }
 
-// disconnectedSince reports whether a Disconnect of one of the sorted topics may have arrived after
-// a time.
+// disconnectedSince reports whether a Disconnect of one of the sorted topics may have arrived at or
+// after a time.
 func (r *ring) disconnectedSince(since time.Time, topics []string) bool {
 	r.mu.Lock()
 	entries, unseen := r.entries, r.unseenDisconnect
 	r.mu.Unlock()
 
 	for _, e := range slices.Backward(entries) {
-		if !e.arrived.After(since) {
+		if e.arrived.Before(since) {
 			break
 		}
 		if e.kind == disconnectRecord && e.matches(topics) {
 			return true
 		}
 	}
-	return unseen.After(since)
+	return !unseen.Before(since)
 }
 
 // hasStreams reports whether any cursor is attached.

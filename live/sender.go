@@ -26,10 +26,11 @@ const (
 
 // sender writes one stream. Only the request's goroutine calls its methods.
 type sender struct {
-	ctx     context.Context // ends the stream
-	out     *response
-	expires time.Time // the first heartbeat after it ends the stream
-	idEnd   []byte    // completes a frame: the scope, and the end of the event
+	ctx        context.Context // ends the stream
+	checkBegan time.Time       // see Stream.CheckBegan
+	out        *response
+	expires    time.Time // the first heartbeat after it ends the stream
+	idEnd      []byte    // completes a frame: the scope, and the end of the event
 
 	// wake is the only channel that a stream waits for. A select costs more for each event.
 	wake         chan struct{}
@@ -40,9 +41,10 @@ type sender struct {
 }
 
 // newSender returns a sender whose calls return soon after ctx ends. The caller must close it.
-func newSender(ctx context.Context, w http.ResponseWriter, flushers []*http.ResponseController) *sender {
+func newSender(ctx context.Context, w http.ResponseWriter, flushers []*http.ResponseController, checkBegan time.Time) *sender {
 	s := &sender{
 		ctx:         ctx,
+		checkBegan:  checkBegan,
 		out:         &response{ctx: ctx, w: w, flushers: flushers},
 		expires:     time.Now().Add(minLifetime + rand.N(maxLifetime-minLifetime-heartbeatInterval)),
 		wake:        make(chan struct{}, 1),
@@ -138,11 +140,13 @@ func (s *sender) writeEvents(c *cursor) (reached position, ok bool) {
 	batch, reached, ok := c.read(buffer[:0])
 
 	for _, e := range batch {
-		if e.kind == disconnectRecord {
+		switch {
+		case e.kind == eventRecord:
+			s.writeFrame(e.frame)
+		case !e.arrived.Before(s.checkBegan): // a Disconnect that the handler's check may have missed
 			s.writeFrame(appendID(nil, e.position))
 			return e.position, false
 		}
-		s.writeFrame(e.frame)
 	}
 	return reached, ok
 }

@@ -19,8 +19,8 @@ const (
 	// deniedDelay is about the longest delay that the timers of browsers can hold.
 	deniedDelay = 24 * 24 * time.Hour
 
-	// maxCheckAge is how long before Serve a handler is assumed to have checked the session.
-	maxCheckAge = 10 * time.Second
+	// defaultCheckAge is how long before Serve a check has begun, if the stream does not say.
+	defaultCheckAge = 10 * time.Second
 )
 
 // Stream says what one browser gets.
@@ -29,6 +29,8 @@ type Stream struct {
 	//
 	// Without topics, the browser gets the event "denied" and does not return. If you cannot tell who
 	// is signed in, for example during an outage, answer 503 instead of calling Serve.
+	//
+	// To change the topics of open streams, as when a user joins a room, call [Hub.Disconnect].
 	Topics []string
 	// State returns the data of the event "reload". That event begins each stream that cannot continue
 	// an earlier one with the same topics. A nil State means empty data. An error is logged, and the
@@ -38,6 +40,12 @@ type Stream struct {
 	// read it from a cache or a stale copy. An event that follows the reload can repeat a change that
 	// the state has already. So let events say "order 7 is paid", not "add 1".
 	State func(ctx context.Context) (string, error)
+	// CheckBegan is the time just before your handler began to check the session and the user's rights.
+	// A [Hub.Disconnect] since then ends the stream, because the check may have missed its cause.
+	//
+	// Zero means 10 s before Serve. A browser that connects within 10 s of a Disconnect may then have
+	// to connect again.
+	CheckBegan time.Time
 }
 
 // Serve answers the request of an EventSource, and blocks until the stream ends. The stream
@@ -46,8 +54,7 @@ type Stream struct {
 //
 // The browser reconnects when its stream ends. That happens:
 //   - when the request's context ends;
-//   - at [Hub.Disconnect], and after a reload that comes within 10 s of one, because your handler may
-//     have checked the session just before it;
+//   - at [Hub.Disconnect], also one between [Stream.CheckBegan] and this call;
 //   - when the server's Shutdown begins, or the node ends;
 //   - after about 7 s without a majority, so that the browser moves to another replica;
 //   - when the browser has read nothing for about 30 s, or is behind by more than the hub remembers;
@@ -87,7 +94,7 @@ func (h *Hub) Serve(w http.ResponseWriter, r *http.Request, stream Stream) {
 	defer end()
 	defer context.AfterFunc(h.servers.shutdown(r.Context()), end)()
 
-	s := newSender(ctx, w, flushers)
+	s := newSender(ctx, w, flushers, cmp.Or(stream.CheckBegan, time.Now().Add(-defaultCheckAge)))
 	defer s.close()
 	if err := s.out.clearDeadline(); errors.Is(err, http.ErrNotSupported) {
 		h.reports.report(deadlineHidden, fmt.Errorf("%T, or a writer that it wraps, needs an Unwrap method", w))
@@ -99,8 +106,6 @@ func (h *Hub) Serve(w http.ResponseWriter, r *http.Request, stream Stream) {
 
 // serve attaches the cursor, and sends the stream.
 func (h *Hub) serve(ctx context.Context, s *sender, c *cursor, lastID string, state func(context.Context) (string, error)) {
-	checked := time.Now().Add(-maxCheckAge)
-
 	var err error
 	if c.ring, err = h.feed.sync(ctx); err != nil {
 		s.postpone("this replica is not up to date")
@@ -125,7 +130,7 @@ func (h *Hub) serve(ctx context.Context, s *sender, c *cursor, lastID string, st
 
 	// A Disconnect before the start may have come after the handler's check of the session. Then the
 	// browser has to pass that check again. With its new ID, it meets every later Disconnect.
-	recheck := c.ring.disconnectedSince(checked, c.topics)
+	recheck := c.ring.disconnectedSince(s.checkBegan, c.topics)
 
 	// The cursor is attached, so it gets every event that the state lacks.
 	if h.reload(ctx, s, start, state) && !recheck {

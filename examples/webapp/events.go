@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 
 	"github.com/kith-go/kith/live"
 )
@@ -18,14 +19,14 @@ func userTopic(name string) string { return "user/" + name }
 
 // streamEvents runs at each reconnect, and decides what the browser may read.
 func (a *app) streamEvents(w http.ResponseWriter, r *http.Request) {
+	stream := live.Stream{CheckBegan: time.Now()}
 	name, err := a.peekUser(r)
 	if err != nil {
 		a.unavailable(w, r, err) // the page tries again
 		return
 	}
 
-	var stream live.Stream // without topics, the page gets "denied"
-	if name != "" {
+	if name != "" { // without topics, the page gets "denied"
 		stream.Topics = []string{userTopic(name), boardTopic}
 		stream.State = func(ctx context.Context) (string, error) { return a.state(ctx, name) }
 	}

@@ -99,7 +99,7 @@ func (s *site) logout(w http.ResponseWriter, r *http.Request) {
 			return s.sessions.Destroy(other)
 		})
 	}
-	if errors.Join(err, s.endSession(ctx)) != nil { // also if Iterate has failed, as after a new secret
+	if errors.Join(err, s.endSession(ctx)) != nil { // also if Iterate has failed
 		http.Error(w, "try again", http.StatusServiceUnavailable)
 	}
 }
@@ -115,7 +115,7 @@ func (s *site) endSession(ctx context.Context) error {
 	return errors.Join(err, s.hub.Disconnect(ctx, "user/"+user)) // tabs reconnect, and are checked again
 }
 
-// allow is a limit inside a handler. If it reports false, it has answered.
+// If allow reports false, it has answered.
 func allow(w http.ResponseWriter, r *http.Request, limiter *ratelimit.Limiter, client string) bool {
 	result, err := limiter.Allow(r.Context(), client)
 	if err != nil {
@@ -130,6 +130,7 @@ func allow(w http.ResponseWriter, r *http.Request, limiter *ratelimit.Limiter, c
 }
 
 func (s *site) events(w http.ResponseWriter, r *http.Request) {
+	stream := live.Stream{CheckBegan: time.Now()}
 	var token string
 	if cookie, err := r.Cookie(s.sessions.Cookie.Name); err == nil {
 		token = cookie.Value
@@ -140,8 +141,7 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	var stream live.Stream // without topics, the page gets "denied"
-	if user := s.user(ctx); user != "" {
+	if user := s.user(ctx); user != "" { // without topics, the page gets "denied"
 		stream.Topics = []string{"user/" + user, "news"}
 		stream.State = func(context.Context) (string, error) { return "[]", nil } // read all that the page shows
 	}

@@ -48,26 +48,27 @@ func TestStreamsDoNotRenewSessions(t *testing.T) {
 	})
 }
 
+// reads returns how often a replica has read the cluster.
+func (s *service) reads(replica string) int {
+	page := httptest.NewRecorder()
+	metrics.Handler(s.cluster.Node(replica)).ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	count, err := strconv.Atoi(regexp.MustCompile(`\nkith_reads_total (.*)`).FindStringSubmatch(page.Body.String())[1])
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return count
+}
+
 func TestEventsCostNoReads(t *testing.T) {
 	const streams, events = 20, 20
 	forBoth(t, func(t *testing.T, s *service) {
-		reads := func() int {
-			page := httptest.NewRecorder()
-			metrics.Handler(s.cluster.Node("bravo")).ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-			count, err := strconv.Atoi(regexp.MustCompile(`\nkith_reads_total (.*)`).FindStringSubmatch(page.Body.String())[1])
-			if err != nil {
-				t.Fatal(err)
-			}
-			return count
-		}
-
 		ann := s.signIn("ann")
 		tabs := make([]*tab, streams)
 		for i := range tabs {
 			tabs[i], _ = ann.listen(s.bravo)
 		}
 
-		before, began := reads(), time.Now()
+		before, began := s.reads("bravo"), time.Now()
 		for i := range events {
 			s.publish("ann", strconv.Itoa(i))
 			for _, tab := range tabs {
@@ -76,7 +77,7 @@ func TestEventsCostNoReads(t *testing.T) {
 		}
 
 		// The node and the hub also read now and then by themselves.
-		if got, allowed := reads()-before, 10+2*int(time.Since(began).Seconds()); before < streams || got > allowed {
+		if got, allowed := s.reads("bravo")-before, 10+2*int(time.Since(began).Seconds()); before < streams || got > allowed {
 			t.Errorf("%d reads for opening %d streams, and %d for %d events", before, streams, got, events)
 		}
 	})
@@ -88,5 +89,19 @@ func TestFailureIsNoSignOut(t *testing.T) {
 		ann := s.signIn("ann")
 		s.cluster.Kill("bravo")
 		ann.get(503, s.bravo+"/api/events")
+	})
+}
+
+// A page of kith 0.11.0 passes no ID, and uses its limit at each reconnect. So its stream must last.
+func TestNewStreamAfterASignOutElsewhere(t *testing.T) {
+	forBoth(t, func(t *testing.T, s *service) {
+		laptop, phone := s.signIn("ann"), s.signIn("ann")
+		before, _ := laptop.listen(s.bravo)
+		phone.post(s.success, s.alpha+s.signOutRoute)
+		before.want(ended)
+
+		after, _ := laptop.listen(s.bravo)
+		s.publish("ann", "still live")
+		after.want(event{data: "still live"})
 	})
 }
