@@ -37,6 +37,7 @@ type app struct {
 	// Notes and the board are written in transactions, which take encoded values.
 	notesCodec kv.Codec[[]note]
 	boardCodec kv.Codec[string]
+	noteTurns  [256]chan struct{} // by a hash of the user's name
 
 	attemptsByAddress *ratelimit.Limiter // against guesses of many users' passwords
 	attemptsByUser    *ratelimit.Limiter // against guesses from many addresses
@@ -70,6 +71,9 @@ func newApp(node *kith.Node, cfg config) (*app, error) {
 	a.sessions.Store = store
 	a.sessions.Cookie.Secure = !cfg.plainHTTP
 	a.sessions.ErrorFunc = a.unavailable
+	for i := range a.noteTurns {
+		a.noteTurns[i] = make(chan struct{}, 1)
+	}
 
 	if a.attemptsByAddress, err = ratelimit.New(node, "attempts-by-address", ratelimit.Limit{Calls: 30, Per: time.Minute}); err != nil {
 		return nil, err

@@ -237,6 +237,23 @@ func TestEarlierNotesStay(t *testing.T) {
 	}
 }
 
+// If they all tried at once, each success would make all others read and write again.
+func TestSimultaneousNotesTakeTurns(t *testing.T) {
+	const notes = 60
+	s := start(t, example)
+	ann := s.signIn("ann")
+
+	before := s.reads("alpha")
+	var posts sync.WaitGroup
+	for range notes {
+		posts.Go(func() { ann.post(204, s.alpha+"/api/notes", "text", "x") })
+	}
+	posts.Wait()
+	if got := s.reads("alpha") - before; got > 5*notes {
+		t.Errorf("%d reads for %d notes", got, notes)
+	}
+}
+
 func TestOldNotesAreDeleted(t *testing.T) {
 	_, alpha, _ := serveApp(t)
 	ann := enter(t, alpha+"/sign-up", "ann")

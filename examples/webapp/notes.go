@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -80,8 +81,17 @@ func (a *app) readNotes(ctx context.Context, user string) ([]note, kv.Revision, 
 }
 
 // appendNote stores a note and publishes its event in one transaction, so no crash can separate them.
-// It tries again if another request has changed the notes meanwhile.
+// It tries again if another replica has changed the notes meanwhile.
 func (a *app) appendNote(ctx context.Context, user, text string) error {
+	// A user's requests take turns, or each success would make all others try again.
+	turn := a.noteTurns[sha256.Sum256([]byte(user))[0]]
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
 	for {
 		notes, revision, err := a.readNotes(ctx, user)
 		if err != nil {
