@@ -18,16 +18,16 @@ const (
 
 // Backups configures scheduled backups. The zero value makes none on this node.
 //
-// Among the nodes that share a Dir, one makes a backup whenever the last one in it is Every
-// old. If it fails, another one tries. [Status].Backup describes the last backup, and `kith doctor`
-// warns when that is two intervals old.
+// Nodes that share a Dir take their backups together: one of them makes a backup when the newest
+// one there is older than Every. If that node fails, another one tries. [Status].Backup describes
+// the last backup, and `kith doctor` warns when it is two intervals old.
 type Backups struct {
-	// Dir is the directory for the backups; it is created if necessary. It should be on other
-	// hardware than the state. On the same disk, a backup fails unless it leaves space for the log
-	// and the snapshots. A node that shares its directory with no other makes its own backups. A
-	// directory that cannot be written is a warning, and does not make [Start] fail.
+	// Dir is the directory for the backups; it is created if necessary. It should not be on the
+	// disk of the state directory. If it is, a backup fails unless it leaves enough space for the
+	// log and the snapshots. A node that does not share its directory makes its own backups. A
+	// directory that cannot be written causes a warning, and does not make [Start] fail.
 	Dir string
-	// Every is the interval, a second at least. 0 means [DefaultBackupEvery].
+	// Every is the interval, at least one second. 0 means [DefaultBackupEvery].
 	Every time.Duration
 	// Keep is how many backups of this cluster stay in Dir. 0 means [DefaultBackupKeep]. Older ones
 	// are deleted after a new one was verified.

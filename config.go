@@ -62,17 +62,19 @@ type Config struct {
 	// member, HOST:PORT, or several with commas. The node tries all addresses of a host name, and
 	// needs one answer. The member adds the node to the cluster's list, up to [MaxPeers].
 	//
-	// The node remembers the list and its name, so later starts need no Join. A start adds a removed
-	// node again, and updates its entry if Name or Advertise has changed. Without a peers file or
-	// Advertise, the entry also follows a new IP address. If all members move, they meet through Join.
+	// The node remembers the list and its name, so later starts need no Join. If the node was
+	// removed from the list, a start with Join adds it again. A start also updates the node's entry
+	// if Name or Advertise has changed. If there is neither a peers file nor Advertise, the entry
+	// is updated when the machine gets a new IP address. If all members get new addresses at once,
+	// they find each other through Join.
 	//
-	// A node with a list but no state also asks these addresses, and prefers a cluster that it finds
-	// there. If it finds empty nodes with other lists, one forms the cluster and the others join.
-	// If no node answers, the list applies. The status and the log warn if an address leads to
-	// another cluster.
+	// A node that has a peers list but no state also asks these addresses, and joins a cluster that
+	// it finds there instead of forming one. If it finds only nodes without state that have other
+	// lists, one node forms the cluster and the others join it. If no address answers, the node
+	// uses its own list. The status and the log warn if an address leads to another cluster.
 	Join string
-	// Expect lets new nodes form a cluster without a peers file. With 0, Join never forms one. Give
-	// all nodes the addresses of the first nodes, and their number:
+	// Expect lets new nodes form a cluster without a peers file. If it is 0, a node with Join only
+	// joins an existing cluster. Give all nodes the addresses of the first nodes, and their number:
 	//
 	//	Config{Join: "alpha:7000,bravo:7000,charlie:7000", Expect: 3}
 	//
@@ -80,24 +82,26 @@ type Config struct {
 	// answer and Expect nodes have met; observers do not count. Start blocks until then, or until
 	// its context ends. Set NoBootstrap afterwards, or new nodes can form a second cluster.
 	//
-	// The node listens on the control port in Join, unless JoinPort is set. A host name in Join that
-	// matches the node, such as alpha.example.org for alpha, is the default of Advertise. An observer
-	// whose address is in Join needs Expect and JoinPort to answer there.
+	// The node listens on the control port in Join, unless JoinPort is set. If a host name in Join
+	// matches the node's name, as alpha.example.org matches alpha, it is the default of Advertise.
+	// If an observer's own address is in Join, set Expect and JoinPort on the observer, so that it
+	// answers at that address.
 	//
 	// A node ignores Expect if it is already a member, or has a peers file or a list server.
 	Expect int
-	// JoinPort is the message port of a node that joins; the control port is 1000 above it. With 0,
-	// the node uses the same ports as the member that it asks or, on that member's machine, the
-	// next ports that are free in the list. With Expect, it can take a stopped member's ports
-	// instead. For an observer, 0 lets the system choose.
+	// JoinPort is the message port of a node that joins; the control port is 1000 above it. If it
+	// is 0, the node uses the same ports as the member that it asks. If that member is on the same
+	// machine, the node uses the next ports that are free in the list; with Expect, it can take the
+	// ports of a stopped member instead. For an observer, 0 lets the system choose.
 	JoinPort uint16
 	// Advertise is the IP address or host name at which other nodes reach this one, as behind NAT.
 	// It does not change where the node listens. HOST:PORT also sets the control port, instead of
 	// JoinPort. By default, a node that joins has the address that the member sees, and an observer
 	// has the address from which it connects.
 	//
-	// A node with a peers list needs no Advertise. If it is set, it identifies the node's entry, or
-	// gives the address of the entry's host name. Start fails if it contradicts the entry.
+	// A node with a peers list needs no Advertise. If it is set anyway, the node uses it to find
+	// its entry, or as the address to which the entry's host name resolves. Start fails if
+	// Advertise contradicts the entry.
 	Advertise string
 	// Bind is the one IP address on which the control port and the message port listen. Empty,
 	// 0.0.0.0 and :: mean all addresses, unless the node's entry is on loopback. A standalone node
@@ -121,27 +125,30 @@ type Config struct {
 	// PeersPath is set. WritePeers has no effect with Peers or a list server. Do not set it where
 	// configuration management restores the file: that would undo every change.
 	//
-	// With Expect, the file only records addresses, and the node's entry still follows its machine.
-	// Unless Advertise is set, kith keeps an address that you edit. Once the machine has used that
-	// address, the entry follows the machine again.
+	// With Expect, the file is only a record of the addresses: kith still updates the node's entry
+	// when the machine's address changes. If you edit an address in the file and Advertise is not
+	// set, kith keeps your address until the machine has used it. After that, kith updates the
+	// entry again.
 	WritePeers bool
 	// ForgetAfter is how long a peer may be gone before the leader removes it from the cluster's
-	// list. It is at least a minute, and 0 means never. The time starts again with each Raft leader,
-	// and so with each deploy; an hour suits most clusters. Set it on all nodes. It never removes a
-	// voter, and has no effect with a list server.
+	// list. It is at least a minute, and 0 means never. The time restarts whenever the Raft leader
+	// changes, as it does in each deploy; an hour suits most clusters. Set it on all nodes. Voters
+	// are never removed, and the field has no effect with a list server.
 	ForgetAfter time.Duration
 
 	// Standalone lets a node without a peers list run alone, although it seems to belong to a
-	// cluster. By default Start then fails with [ErrNoPeers], so that replicas that all miss their
-	// file do not all lead. A node seems to belong to a cluster if:
+	// cluster. By default Start then fails with [ErrNoPeers]. Otherwise, if the file were missing
+	// on all replicas, each would become a leader. A node seems to belong to a cluster if:
 	//
 	//   - Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set;
 	//   - $PEERS_PATH or $KITH_KEY_FILE is set;
 	//   - it finds a key where it searches for the peers file, or state from a run with peers.
 	//
-	// Standalone has no effect if there is a list. A file that appears later is ignored. To keep a unit
-	// test alone, set PeersPath to a missing file with which the node has never run, and leave Name,
-	// PID and Dir unset: the node then ignores $PEERS_SYNC_URL, too.
+	// Standalone has no effect if there is a list. A file that appears later is ignored.
+	//
+	// To run a unit test without any cluster, point PeersPath at a file that does not exist and
+	// that the node has never used, and leave Name, PID and Dir unset. The node then also ignores
+	// $PEERS_SYNC_URL.
 	Standalone bool
 	// StandaloneUntilListed is like Standalone, but the node keeps looking for a peers file, as it
 	// does with the zero Config. When a file lists it with others, the node halts until it is
@@ -155,22 +162,23 @@ type Config struct {
 
 	// Dir is the state directory. Empty means <cluster>/<name> in the first directory of
 	// $STATE_DIRECTORY, else in /var/lib/kith for root, else in $XDG_STATE_HOME/kith or
-	// ~/.local/state/kith. Without Dir, a cluster of one keeps its state in memory, unless it had
-	// other peers in an earlier run, or Join or NoBootstrap is set.
+	// ~/.local/state/kith. If Dir is empty, a cluster of one keeps its state in memory. It uses the
+	// default directory only if it had other peers in an earlier run, or if Join or NoBootstrap is
+	// set.
 	//
-	// The directory is the node's identity, whatever its name, PID and address. It is created with
-	// mode 0700, and belongs to one process at a time. Never copy it, share it or restore it from a
-	// backup: other nodes rely on the votes that it records.
+	// The directory identifies the node, even if its name, PID or address changes. It is created
+	// with mode 0700, and belongs to one process at a time. Never copy it, share it or restore it
+	// from a backup: other nodes rely on the votes that it records.
 	Dir string
 
 	// Key is the secret cluster key, from [NewKey] or `kith keygen`. Do not print a Config that has
 	// one. During a change of keys, `kith keygen --rotate` adds a second line with another key, which
 	// the node also accepts.
 	//
-	// Empty means the file $KITH_KEY_FILE, else the file "key" beside the peers file. If the search
-	// for the peers file ends at /etc/peers.json, /etc/kith/key comes before /etc/key. Other users
-	// must not be able to read the key file. For orchestrators, it may be readable by a group of this
-	// process, or be on a read-only mount.
+	// Empty means the file $KITH_KEY_FILE, else the file "key" beside the peers file. If the node
+	// has found /etc/peers.json by searching, it tries /etc/kith/key before /etc/key. Other users
+	// must not be able to read the key file. There are two exceptions, for orchestrators: the file
+	// may be readable by one of this process's groups, or it may be on a read-only mount.
 	Key string
 	// Insecure lets a node without a key listen beyond loopback. Anyone who can reach its ports can
 	// then join the cluster, and read and change everything in it.
@@ -209,16 +217,18 @@ type Config struct {
 	Timing Timing
 
 	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for running handlers and queued
-	// messages. 0 means [DefaultDrainTimeout], 2 s, and a negative value means no wait. The functions
-	// of Lead get as long, after a head start for the handlers. When the node's HTTP server and
-	// gateways stop, their calls also get as long, but at least 3 s over HTTP, and 5 s through Redis
-	// and unix sockets.
+	// messages. 0 means [DefaultDrainTimeout], 2 s, and a negative value means no wait.
+	//
+	// Leave waits the same time again for the functions that Group.Lead runs; see [Node.Leave]. The
+	// node's HTTP server and gateways also wait this long for running calls when they stop. The
+	// HTTP server waits at least 3 s, and the gateways for Redis and unix sockets at least 5 s.
 	DrainTimeout time.Duration
 
-	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it. 0 means
-	// the maximum, [DefaultElectionTimeout], 500 ms. The timeout grows by itself while answers are slow.
-	// [MinElectionTimeout], 100 ms, gives sessions of one second, and suits round trips and fsyncs of
-	// a few milliseconds.
+	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it. 0
+	// means the maximum, [DefaultElectionTimeout], 500 ms. The timeout grows automatically while
+	// the voters answer slowly. The minimum is [MinElectionTimeout], 100 ms. It makes the default
+	// SessionTTL one second, and suits clusters whose round trips and fsyncs take a few
+	// milliseconds.
 	//
 	// Set the same value on all nodes, observers too. A mixture is safe, but a short session may end
 	// while voters with a longer timeout replace their leader.
@@ -228,23 +238,26 @@ type Config struct {
 	// election timeouts, by default [DefaultSessionTTL], 5 s. Other values are at least one second
 	// and eight election timeouts (by default [MinSessionTTL], 4 s), and at most [MaxSessionTTL].
 	SessionTTL time.Duration
-	// LongestSessionTTL is how far this node's session stretches while links or disks are slow, or
-	// while all processors are busy on this node or on a voter. The node then keeps its locks, but a
-	// takeover after a silent failure takes longer. A crash is still detected at once.
+	// LongestSessionTTL limits how far this node stretches the TTL of its session. The node
+	// stretches the TTL while links or disks are slow, or while all processors are busy on this
+	// node or on a voter. It then keeps its locks, but a takeover after a silent failure takes
+	// longer. A crash is still detected at once.
 	//
 	// 0 means [DefaultLongestSessionTTL], one minute, or no stretching if SessionTTL or ElectionTimeout
 	// is set. Other values are between the SessionTTL and [MaxSessionTTL].
 	LongestSessionTTL time.Duration
-	// NoCrashDetection makes the cluster wait for the SessionTTL after a crash, too. By default, the
-	// session of a crashed process ends within milliseconds: its kernel closes the idle connections
-	// of the leader and a majority of the voters with a FIN, and refuses new ones. Other failures
-	// take the SessionTTL, and so do crashes behind a proxy or on Windows; see
-	// [ConsensusStatus].UndetectableCrashes.
+	// NoCrashDetection turns crash detection off, so that the session of a crashed node lasts for
+	// its SessionTTL.
 	//
-	// Set it on all nodes if something can send such a FIN for a live node: a transparent proxy that
-	// keeps source ports, or a firewall that forges FINs. Otherwise two nodes can hold a lock until
-	// the first holder's session ends. When the cluster reaches that holder again, it turns crash
-	// detection off by itself; see [Node.TrustRefusals].
+	// By default, that session ends within milliseconds. The leader and a majority of the voters
+	// must see that the node's kernel has closed their idle connections with a FIN, and refuses new
+	// ones. All other failures take the SessionTTL, and so do crashes behind a proxy or on Windows;
+	// see [ConsensusStatus].UndetectableCrashes.
+	//
+	// Set it on all nodes if the network can send such a FIN on behalf of a live node, as a
+	// transparent proxy that keeps source ports does, or a firewall that forges FINs. Otherwise two
+	// nodes can hold a lock until the first holder's session ends. When the cluster reaches that
+	// holder again, it turns crash detection off automatically; see [Node.TrustRefusals].
 	NoCrashDetection bool
 	// RefusalMeansCrash detects crashes without a FIN, as releases up to 0.7.0 did: it is enough that
 	// a connection ends and the next one is refused. That also works on Windows, and behind NAT that
@@ -253,14 +266,15 @@ type Config struct {
 	//
 	// The voters' values apply, so set it on all nodes. It excludes NoCrashDetection.
 	RefusalMeansCrash bool
-	// ReplaceAfter is how long a voter may be silent, or store nothing, before it becomes a learner.
-	// Another learner gets its vote; without one, five voters become three. 0 means
-	// [DefaultReplaceAfter], ten minutes, and a negative value means never. The leader's value
-	// applies, so set the same on all nodes.
+	// ReplaceAfter is how long a voter may be silent, or fail to store entries, before the leader
+	// makes it a learner and promotes another learner. If there is no learner to promote, a cluster
+	// of five voters shrinks to three. 0 means [DefaultReplaceAfter], ten minutes, and a negative
+	// value means never. The leader's value applies, so set the same on all nodes.
 	ReplaceAfter time.Duration
-	// BootstrapVoters names the voters that form the cluster if the others are gone for good. Empty
-	// means all voters. Name at least a majority of the voters, and use the same names on each. The
-	// others join when they start. If they have already formed a cluster, this creates a second one.
+	// BootstrapVoters lets a new cluster form although some of its listed voters will never start.
+	// It names the voters that must be present; empty means all voters. Name at least a majority of
+	// the voters, and use the same names on each. The other voters join if they start later. If
+	// they have already formed a cluster, this setting creates a second one.
 	BootstrapVoters []string
 	// NoBootstrap forbids this node to form a cluster: without state, it waits until it finds a
 	// member. Set it on all nodes once the cluster exists. Otherwise a node with an empty disk and an
@@ -298,8 +312,8 @@ type Messages struct {
 	Engine func(zmtp.Config) transport.Engine
 	// Limits bounds the calls in progress.
 	Limits transport.Limits
-	// Handlers wraps all handlers and Callers all requests, the first element outermost: to log,
-	// trace, measure or authorize them.
+	// Handlers is middleware for all handlers, and Callers for all outgoing requests. Use them to
+	// log, trace, measure or authorize calls. The first element is the outermost.
 	Handlers []transport.Middleware
 	Callers  []transport.CallerMiddleware
 }
@@ -314,22 +328,23 @@ const (
 	// DefaultLongestSessionTTL is used if Config.LongestSessionTTL, Config.SessionTTL and
 	// Config.ElectionTimeout are 0.
 	DefaultLongestSessionTTL = time.Minute
-	// MinSessionTTL is the time that three slow elections take with the default ElectionTimeout, and
-	// half a second to stop work.
+	// MinSessionTTL is the lowest value of Config.SessionTTL with the default ElectionTimeout. It
+	// allows for three slow elections, plus half a second in which holders stop their work.
 	MinSessionTTL = 4 * time.Second
 	// MaxSessionTTL is one day.
 	MaxSessionTTL = 24 * time.Hour
 	// DefaultReplaceAfter is used if Config.ReplaceAfter is 0.
 	DefaultReplaceAfter = 10 * time.Minute
 
-	// MaxPeers, 1,024, is the number of voters and learners up to which a cluster grows by
-	// Config.Join. Observers do not count.
+	// MaxPeers, 1,024, is the largest number of voters and learners that a cluster can reach
+	// through Config.Join. Observers do not count.
 	MaxPeers = peerlist.MaxPeers
 	// DefaultDrainTimeout, two seconds, is used if Config.DrainTimeout is 0.
 	DefaultDrainTimeout = drain.DefaultTimeout
 
-	// A node considers its session ended earlier than the cluster, by an eighth of the TTL and at
-	// most maxSessionGrace: time for contexts to end and child processes to be killed (S11).
+	// maxSessionGrace limits the grace of a session. A node treats its session as ended before the
+	// cluster does, so that contexts can end and child processes can be killed in time (S11). That
+	// margin is the grace: an eighth of the TTL, and at most maxSessionGrace.
 	maxSessionGrace = 500 * time.Millisecond
 )
 
@@ -339,15 +354,16 @@ const (
 // A node assumes that it has the IP addresses of the operating system. A virtual network can state
 // the node's address with one more method, Addr() netip.Addr, as a memnet.Host does.
 //
-// A wrapper around package net should return or wrap its errors: crash detection needs the
-// *net.OpError of a refused connection, io.EOF for a FIN and for nothing else, and the true ports in
-// LocalAddr and RemoteAddr. Without them, locks pass on only after the SessionTTL.
-// Its connections should implement syscall.Conn, or dead ones are replaced later.
+// A wrapper around package net should return or wrap its errors. Crash detection needs three
+// things: the *net.OpError of a refused connection, io.EOF only after a FIN, and the true ports in
+// LocalAddr and RemoteAddr. Without them, the locks of a crashed node are released only after the
+// SessionTTL. Connections should also implement syscall.Conn; otherwise kith takes longer to
+// replace dead ones.
 type Network interface {
 	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free
 	// one.
 	Listen(ctx context.Context, address string) (net.Listener, error)
-	// ListenPacket opens a UDP socket on such an address.
+	// ListenPacket opens a UDP socket. The address has the same form as for Listen.
 	ListenPacket(ctx context.Context, address string) (net.PacketConn, error)
 	// Dial opens a TCP connection to "host:port". It resolves host names each time, and returns
 	// when ctx ends, at the latest.
@@ -358,6 +374,6 @@ type Network interface {
 
 var _ Network = link.System{}
 
-// NewKey returns a new cluster key as Config.Key and key files contain it: one line of 54
+// NewKey returns a new cluster key in the format of Config.Key and of key files: one line of 54
 // characters.
 func NewKey() string { return clusterkey.New().Text() }

@@ -21,7 +21,7 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// validate returns all faults of c.
+// validate returns an error that lists every invalid field of c, or nil.
 func (c Config) validate() error {
 	var errs []error
 	check := func(field string, err error) {
@@ -232,8 +232,8 @@ func (c Config) joinAddrs() []string {
 	return strings.FieldsFunc(c.Join, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// clusterSign returns which field, or flag of kith agent, shows that the node belongs to a cluster,
-// "" if none does.
+// clusterSign describes a setting that shows that the node belongs to a cluster, with the name of
+// the field and of the flag of kith agent. It returns "" if there is no such setting.
 func (c Config) clusterSign() string {
 	switch {
 	case c.Join != "":

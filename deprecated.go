@@ -83,9 +83,10 @@ func (n *Node) Broadcasts(ctx context.Context, name string) iter.Seq2[membership
 	return n.broadcasts.Broadcasts(ctx, name)
 }
 
-// Query asks all members that are alive, including this node, and streams their answers. It ends
-// without an error when all have answered or declined, or when ctx ends; without a deadline, after
-// five seconds. The errors of [Node.Broadcast] are the last element.
+// Query asks all members that are alive, including this node, and streams their answers. The stream
+// ends without an error when all members have answered or declined, or when ctx ends. If ctx has no
+// deadline, it ends after five seconds at the latest. If the query cannot be sent, the last element
+// is one of the errors of [Node.Broadcast].
 //
 // Deprecated: Use [Node.RequestAll].
 func (n *Node) Query(ctx context.Context, name string, payload []byte) iter.Seq2[membership.Response, error] {
@@ -135,13 +136,13 @@ func (n QueueName) encode() *statepb.QueueName {
 // Deprecated: Use lock.Explanation or group.Explanation.
 type Queue struct {
 	QueueName
-	Limit    int         // how many hold; 0 means all, or that the queue is empty
+	Limit    int         // the number of holders; 0 if all slots hold, or if the queue is empty
 	Revision kv.Revision // of the last change of anything with this name; see kv.Store.WaitChange
 	// Places are the slots, in order.
 	Places []QueuePlace
 }
 
-// Holds reports whether the slot at this position holds.
+// Holds reports whether the slot at this position is a holder rather than a waiter.
 func (q Queue) Holds(position int) bool { return q.Limit == 0 || position < q.Limit }
 
 // QueuePlace is a slot in a [Queue].
@@ -171,7 +172,8 @@ func (c *Client) Look(ctx context.Context, name QueueName) (q Queue, err error) 
 	return q, outcome.With("look", name.Name, err, NotDone)
 }
 
-// readQueue returns the queue as this node has it, and the revision of its last change.
+// readQueue returns the queue from this node's copy of the state, and the revision of its last
+// change.
 func (c *Client) readQueue(name QueueName) (q Queue, changed uint64, err error) {
 	err = c.replica.View(func(m *state.Machine) {
 		found, _ := m.Queue(name.encode().Kind, name.Name)
@@ -236,7 +238,7 @@ type EnterRequest struct {
 	Member string // identifies the slot within the session, as lock.As does
 	// Data is shown to others.
 	Data  []byte
-	Limit int  // how many hold; in groups, 0 means all
+	Limit int  // the number of holders; in a group, 0 means all members
 	Try   bool // fail with lock.ErrHeld instead of waiting
 }
 
@@ -246,13 +248,13 @@ type EnterRequest struct {
 type Entered struct {
 	// Token is the fencing token, and Session the ID of the session.
 	Token, Session uint64
-	Revision       kv.Revision // as in Queue
+	Revision       kv.Revision // see Queue.Revision
 	// Position is the position in the queue; 0 is the head.
 	Position int
 }
 
-// Enter takes a slot, and blocks until it holds, or until ctx, the session or the node ends. A wait
-// that fails leaves no slot.
+// Enter adds a slot to a queue. It blocks until the slot is a holder, or until ctx, the session or
+// the node ends. If the wait fails, the slot is removed.
 //
 // Deprecated: Use the Acquire of [Client.Lock] or the Join of [Client.Group].
 func (c *Client) Enter(ctx context.Context, r EnterRequest) (Entered, error) {

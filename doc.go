@@ -23,7 +23,7 @@
 //   - Dir is the directory for this node's state.
 //   - Logger receives its log.
 //
-// And they need only these calls:
+// Most programs need only these calls:
 //
 //   - [Start] starts a node, [Node.Ready] waits for the cluster, and [Node.Leave] stops the node.
 //   - [Node.KV] reads, writes and watches keys.
@@ -54,8 +54,8 @@
 // follows the file while it runs, however it is replaced, and applies edits to the whole cluster.
 // An invalid file is reported and changes nothing.
 //
-// Gossip detects which nodes are alive: [Node.Members] and [Node.WatchMembers]. That is the view of
-// one node and may be a few seconds old; see package membership.
+// Gossip detects which nodes are alive: [Node.Members] and [Node.WatchMembers]. Each node has its
+// own view, which may be a few seconds old; see package membership.
 //
 // Consensus decides everything that must be the same for all: keys ([Node.KV]), events
 // ([Node.Event]), locks ([Node.Lock]) and ordered groups with a leader ([Node.Group]). An
@@ -83,12 +83,12 @@
 //
 // # Voters, learners and observers
 //
-// A cluster forms once, when all its voters are there: the listed peers with the lowest PIDs, five
-// at most, always an odd number. The others are learners, with a full copy and no vote. Until then
-// calls wait for as long as their contexts allow, and their errors name the missing peers.
-// [Node.Ready] waits for the cluster, and [Node.Status] describes it. Peers that are added to the
-// list later join the running cluster, and so does a new machine with Config.Join, without a peers
-// file.
+// A cluster forms once, when all its voters are running. The voters are the listed peers with the
+// lowest PIDs: an odd number, and at most five. The other peers are learners, with a full copy of
+// the state and no vote. Until the cluster has formed, calls wait for as long as their contexts
+// allow, and their errors name the missing peers. [Node.Ready] waits for the cluster, and
+// [Node.Status] describes it. Peers that are added to the list later join the running cluster. A
+// new machine can also join with Config.Join, without a peers file.
 //
 // Voters and learners keep their state in Config.Dir. If the directory is damaged or lost, the node
 // becomes a new member as soon as the others have admitted it, for which they need a majority.
@@ -115,8 +115,9 @@
 //
 // # Iterators
 //
-// Each range over a method's iter.Seq2 starts it anew; it ends when its context ends or the loop
-// breaks. Slow readers do not delay anything: changes are merged, or dropped and counted.
+// Some methods return an iter.Seq2. Each range loop over it starts a new stream, which ends when
+// its context ends or the loop breaks. Slow readers do not delay anything: changes are merged, or
+// dropped and counted.
 //
 // # The process and its environment
 //

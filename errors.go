@@ -17,7 +17,7 @@ import (
 // Errors of [Start].
 var (
 	// ErrNoPeers is returned if there is no peers list although the configuration asks for a
-	// cluster. The text says what does; see Config.Standalone.
+	// cluster. The error's text names the setting that asks for one; see Config.Standalone.
 	ErrNoPeers = locate.ErrNoPeers
 	// ErrNoMatchingPeer is returned if no peer of the list matches this node, or several do. Set
 	// Config.Name.
@@ -33,8 +33,9 @@ var (
 	// httpapi.Start returns it for its ports, too.
 	ErrInUse = retry.ErrInUse
 	// ErrNameTaken is returned if another live node had this node's name first. It wraps a
-	// *membership.NameTakenError with both addresses. A running node ends with it; see
-	// [Node.Context]. If that node has a copy of this node's state directory, the text says so.
+	// *membership.NameTakenError with both addresses. If the conflict is found after Start, the
+	// node ends with this error; see [Node.Context]. The error's text says if the other node has a
+	// copy of this node's state directory.
 	ErrNameTaken = membership.ErrNameTaken
 )
 
@@ -53,13 +54,13 @@ var (
 	// ErrNoQuorum is returned if no leader, or no majority of the voters, answered before the
 	// context ended. The text names the missing peers.
 	ErrNoQuorum = outcome.ErrNoQuorum
-	// ErrNotMember is returned if the cluster's peers list does not have this node when the context
-	// ends. The node still gossips, and joins the cluster when it is added to the peers file of
-	// any member.
+	// ErrNotMember is returned if a call's context ends while this node is not in the cluster's
+	// peers list. The node still gossips, and joins the cluster when it is added to the peers file
+	// of any member.
 	ErrNotMember = outcome.ErrNotMember
 	// ErrStateLost is returned if this node's state directory is damaged, its disk failed, or
 	// another node has a copy of the directory. The node takes no part in consensus until the other
-	// members, if they have a majority, have admitted it as a new member.
+	// members have admitted it as a new member. They need a majority to do so.
 	ErrStateLost = outcome.ErrStateLost
 	// ErrRemoved is returned if this node was removed from the cluster. It returns as a new member
 	// when it is added to the peers file of any member.
@@ -84,6 +85,6 @@ const (
 	Done = kithtype.Done
 )
 
-// OutcomeOf returns the outcome of a call from the error that it returned: [Done] for nil,
-// [Unknown] for errors that contain none.
+// OutcomeOf returns the outcome of a call from the error that it returned. It returns [Done] for
+// nil, and [Unknown] for an error that carries no outcome.
 func OutcomeOf(err error) Outcome { return outcome.Of(err) }

@@ -10,8 +10,8 @@ import (
 // engine for messages. Package kithtest sets one in the Config of each virtual node.
 type Simulation struct{ host host.Host }
 
-// NewSimulation returns a simulated machine. Only kith itself can describe one: applications call
-// kithtest.Virtual.
+// NewSimulation returns a simulated machine. Its argument has an internal type, so applications
+// call kithtest.Virtual instead.
 func NewSimulation(h host.Host) *Simulation { return &Simulation{host: h} }
 
 // host returns the machine that the node runs on.

@@ -25,20 +25,22 @@ func (n *Node) WatchMembers(ctx context.Context) iter.Seq2[membership.View, erro
 	return translateViews(n.gossip.Watch(ctx))
 }
 
-// WatchTags is [Node.WatchMembers], and also reports a member as [membership.Updated] when
-// [Node.SetTags] has changed its tags. It may skip tags that were soon replaced.
+// WatchTags is like [Node.WatchMembers], but also reports a member as [membership.Updated] when
+// [Node.SetTags] has changed its tags. If tags change in quick succession, it may report only the
+// last ones.
 func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] {
 	return translateViews(n.gossip.WatchTags(ctx))
 }
 
-// SetTags replaces this node's tags with a copy of tags, until it restarts with Config.Tags. It does
-// not block, and needs no majority. [Node.Members] has the tags at once on this node, and on others
-// when gossip has reached them. The node announces its latest tags once a second at most. Every
-// change travels to all nodes, so put larger data into ephemeral keys.
+// SetTags replaces this node's tags with a copy of tags. After a restart, the node has Config.Tags
+// again. SetTags does not block, and needs no majority. [Node.Members] shows the new tags at once
+// on this node, and on other nodes when gossip has reached them. The node announces its latest tags
+// at most once a second. Every change is sent to all nodes, so put larger data into ephemeral keys.
 //
-// The tag "zone" keeps its value from Config.Tags, also if tags omits it. Another value is an error.
-// The other errors are [ErrClosed], and [membership.ErrTooLarge] above [membership.MaxTags], or
-// somewhat earlier with a long Config.Zone. After an error the tags are unchanged.
+// The tag "zone" keeps its value from Config.Tags, even if tags omits it; a different value is an
+// error. Tags larger than [membership.MaxTags] fail with [membership.ErrTooLarge], and a long
+// Config.Zone lowers that limit slightly. The only other error is [ErrClosed]. After an error the
+// tags are unchanged.
 func (n *Node) SetTags(tags map[string]string) error {
 	return outcome.With("set tags", "", translateClosed(n.gossip.SetTags(tags)), NotDone)
 }
@@ -68,18 +70,18 @@ func translateClosed(err error) error {
 	return err
 }
 
-// awaitConflict ends the node if another one had its name first.
+// awaitConflict ends the node if gossip finds another node that had the same name first.
 func (n *Node) awaitConflict() {
 	select {
 	case <-n.running.Done():
 	case err := <-n.gossip.Fatal():
 		err = n.gossipError(n.running, err)
 		n.log.Error("this node must stop", "error", err)
-		go n.end(err) // end waits for this goroutine, and Close for end
+		go n.end(err) // end waits for this goroutine, and Close waits for end
 	}
 }
 
-// alive reports whether gossip sees the node with this name.
+// alive reports whether gossip considers the named node alive.
 func (n *Node) alive(name string) bool {
 	m, _ := n.gossip.Member(name)
 	return m.Status == membership.StatusAlive

@@ -13,8 +13,8 @@ import (
 
 // Request sends a request to a peer's handler of the subject and returns the reply. It blocks until
 // the reply arrives or ctx ends, waiting for a connection if necessary. The peer's handler gets the
-// same deadline, and its context ends when ctx does. A node can send requests to itself. The body
-// must not be changed after the call.
+// same deadline, and its context ends when ctx does. A node can send requests to itself. The caller
+// may reuse body as soon as Request has returned.
 //
 // A request runs at most once and is never repeated. It fails as [transport.Messenger.Request] does,
 // or with [ErrNoMessages]; [OutcomeOf] reports whether the handler has run.
@@ -39,10 +39,10 @@ func (n *Node) leaderOf(ctx context.Context, name string) (string, error) {
 	return leader.Node, err
 }
 
-// RequestAll sends a request to all peers and to this node, or to those that [transport.To] names,
-// and yields each reply or error as it arrives; with [transport.First] it ends after that many
-// replies. Observers count as peers. Peers that are down yield transport.ErrUnreachable at once. See
-// [transport.Messenger.RequestAll].
+// RequestAll sends a request to all peers and observers, including this node, and yields each reply
+// or error as it arrives. [transport.To] selects the nodes by name, and [transport.First] ends the
+// iteration after a number of replies. Peers that are down yield transport.ErrUnreachable at once.
+// See [transport.Messenger.RequestAll].
 func (n *Node) RequestAll(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) iter.Seq2[transport.Message, error] {
 	return n.messages.RequestAll(ctx, subject, body, opts...)
 }
@@ -51,7 +51,8 @@ func (n *Node) RequestAll(ctx context.Context, subject string, body []byte, opts
 // connection or ctx ends. Nil means that a live connection has accepted the message, not that it
 // has arrived; after an error nothing was sent. See [transport.Messenger.Send].
 //
-// A peer that leaves handles messages until [Node.Members] shows that it has left. Then it is down.
+// A peer that is leaving still handles messages until [Node.Members] shows that it has left. From
+// then on, Send treats it as down.
 func (n *Node) Send(ctx context.Context, peer, subject string, body []byte, opts ...transport.CallOption) error {
 	return n.messages.Send(ctx, peer, subject, body, opts...)
 }
@@ -79,11 +80,14 @@ func (n *Node) OpenStream(ctx context.Context, peer, subject string, opts ...tra
 	return n.messages.OpenStream(ctx, peer, subject, opts...)
 }
 
-// Publish sends a message to all current subscribers, on any node, to a prefix of the topic. It
-// returns the number of connections that have accepted it; in a fleet, one to a hub stands for all
-// other nodes, see [transport.Messenger.Publish]. It does not block, and messages are not stored:
-// slow subscribers receive a count of dropped messages. Errors, after which nothing was sent:
-// transport.ErrSubject, transport.ErrTooLarge, [ErrClosed] and [ErrNoMessages].
+// Publish sends a message to all current subscribers, on any node, whose prefix matches the topic.
+// It does not block, and messages are not stored: a slow subscriber loses messages, and is told how
+// many.
+//
+// It returns the number of connections that have accepted the message. In a large cluster, hubs
+// relay publications, so one connection can serve many nodes; see [transport.Messenger.Publish].
+// After an error, nothing was sent. The errors are transport.ErrSubject, transport.ErrTooLarge,
+// [ErrClosed] and [ErrNoMessages].
 func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...transport.CallOption) (reached int, err error) {
 	return n.messages.Publish(ctx, topic, body, opts...)
 }
@@ -92,17 +96,18 @@ func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...t
 // topic. Without Exact, "user.1" also matches "user.17", and "" matches every topic.
 //
 // The subscription gets the messages that any node, including this one, publishes from now on.
-// Subscribe does not block: peers learn of the subscription in the background, and again after a
-// restart; [transport.Subscription.Ready] waits for those that are connected. Close the
+// Subscribe does not block: peers learn of the subscription in the background, and again after they
+// restart. [transport.Subscription.Ready] waits until the connected peers know of it. Close the
 // subscription when it is no longer needed.
 func (n *Node) Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error) {
 	return n.messages.Subscribe(prefix, opts...)
 }
 
-// Peer returns the handle of the peer with this name, always the same one. It is valid as long as
-// this node: before the peer is listed, and while it is down, restarts or moves. Its calls wait for
-// a connection until their contexts end; with [transport.FailFast] they do not wait. If this node
-// carries no messages, they fail with [ErrNoMessages].
+// Peer returns a handle for the peer with this name. It returns the same handle each time. The
+// handle stays valid for the life of this node, even before the peer is listed and while the peer
+// is down, restarts or moves. Its calls wait for a connection until their contexts end; with
+// [transport.FailFast] they do not wait. If Config.Messages.Off is set, they fail with
+// [ErrNoMessages].
 func (n *Node) Peer(name string) *transport.Peer { return n.messages.Peer(name) }
 
 // MessageStats returns counts of the messages to and from each peer, and of the calls of each

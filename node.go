@@ -46,11 +46,12 @@ const Version = "0.12.0-dev"
 type Node struct {
 	cfg  Config
 	host host.Host
-	log  *slog.Logger // Config.Logger behind logs
+	log  *slog.Logger // writes to Config.Logger through the queue in logs
 	logs *logqueue.Queue
 	late *late.Meter
 
-	// network is cfg.Network for all but the checks of DNS, which must notice that it is slow.
+	// network wraps cfg.Network, and hides slow DNS lookups. The DNS checks use cfg.Network
+	// directly, because they must notice slow lookups.
 	network *link.Resolving
 
 	duties *duty.Host // for packages forward, cron and replica, which find it in ctx
@@ -58,7 +59,7 @@ type Node struct {
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip
 	fence      *gossip.Fence
-	strangers  chan membership.Greeting // from upkeep to gossip; capacity 1
+	strangers  chan membership.Greeting // unknown nodes, which upkeep passes to gossip; capacity 1
 	source     peerlist.Source
 	locations  []kithtype.Location // of the list, the key and the state
 	list       *peerlist.List
@@ -104,8 +105,9 @@ func (n *Node) Context() context.Context { return n.ctx }
 func (n *Node) Name() string { return n.endpoint.Self.Name }
 
 // Self returns a copy of this node's entry in the peers list, as it was when the node started.
-// Changes take effect when it restarts; [Node.Status] reports them. The IP address of a node that
-// has moved by itself is the present one, once the list has it.
+// Changes to the entry take effect when the node restarts; [Node.Status] reports them. The
+// exception is an IP address that the node has updated automatically: Self returns the new address
+// once the list has it.
 func (n *Node) Self() *peers.Peer { return n.endpoint.EntryAt(n.link.Addr().Addr(), n.list.Get()) }
 
 // Sys is not for programs, which call [Node.KV] and [Node.Lock]. It returns the replicated state to
@@ -116,7 +118,8 @@ func (n *Node) Sys() remote.Replica { return n.raft }
 // KV returns the cluster's keys. Its calls wait for the cluster as [Node.Ready] does.
 func (n *Node) KV() *kv.Store { return n.kv }
 
-// newStore returns the keys of r. Values that its followers reject are problems of this node.
+// newStore returns a store on r. If a View.Follow of the store rejects a value, the node's status
+// reports that as a problem.
 func (n *Node) newStore(r replica.Replica) *kv.Store {
 	return kv.NewStore(replica.Reporting{Replica: r, AddProblems: n.AddProblems})
 }
@@ -138,8 +141,8 @@ func (n *Node) Group(name string, options ...group.Option) *group.Group {
 }
 
 // Services returns the registry with which programs announce their addresses, and find each other.
-// The instances that this node registers end with it. While one is withdrawn or not registered,
-// [Status] reports that as a problem.
+// The instances that this node registers are removed when the node ends. [Status] reports a problem
+// while an instance is withdrawn or not registered.
 func (n *Node) Services() *service.Registry { return n.services.Registry }
 
 // Session returns the context of this node's session, which owns its ephemeral keys, locks and
@@ -150,9 +153,10 @@ func (n *Node) Services() *service.Registry { return n.services.Registry }
 // cluster then deletes the session's ephemeral keys. The cause is [ErrSessionEnded], or the reason
 // why the node has stopped taking part, such as [ErrClosed].
 //
-// To miss no loss, call Session first, then write the keys, and start over when the context ends.
-// A call after the write could return a later session, which does not have the keys. Give each node
-// its own keys: a write takes a key over from the session of another node.
+// To notice every loss of your ephemeral keys, call Session first, then write the keys, and start
+// over when the context ends. A call after the write could return a later session, which does not
+// own the keys. Give each node its own keys: writing a key that belongs to another node's session
+// moves it to this node's session.
 //
 // It fails as [Node.Ready] does, with [ErrOverloaded], or with [ErrSessionEnded] if the new session
 // has ended already. Once [Node.Leave] has ended the session, the error is [ErrClosed].
@@ -165,11 +169,13 @@ func (n *Node) Session(ctx context.Context) (context.Context, error) {
 }
 
 // Ready blocks until the cluster exists, has a leader, and this node has applied all writes that
-// were acknowledged before the call. A node that is due a vote also waits until it has it. So when
-// Ready returns nil on a node that has just started, the next node may be stopped.
+// were acknowledged before the call. If this node is to become a voter, Ready also waits until it
+// has been promoted. So in a rolling restart, you may stop the next node once Ready has returned
+// nil.
 //
-// Errors: [ErrStateLost] and [ErrRemoved] at once; when ctx ends first, [ErrNotMember], or
-// [ErrNoQuorum] with the names of the missing peers, or the cause of ctx; and [ErrClosed].
+// Ready returns [ErrStateLost] or [ErrRemoved] without waiting, and [ErrClosed] when the node
+// closes. If ctx ends first, it returns [ErrNotMember], [ErrNoQuorum] with the names of the missing
+// peers, or the cause of ctx.
 func (n *Node) Ready(ctx context.Context) error {
 	return outcome.With("wait for the cluster", "", n.raft.Ready(ctx), NotDone)
 }

@@ -11,9 +11,9 @@ import (
 )
 
 // Backup writes a copy of the whole replicated state to w: everything that was acknowledged before
-// the call, as of one revision. The cluster continues meanwhile, and this node needs memory for the
-// changes until Backup returns. The copy ends with a checksum; `kith restore` begins a new cluster
-// with it. The copy has no deleted or replaced values of keys.
+// the call, as of one revision. The cluster keeps accepting writes, and this node needs extra
+// memory for those changes until Backup returns. The copy ends with a checksum, and contains no
+// deleted or overwritten values. `kith restore` starts a new cluster from it.
 //
 // Backup blocks until w has accepted everything; the end of ctx stops it between two writes to w.
 // After an error w has an incomplete copy, or nothing. It returns the errors of [Node.Ready] and of
@@ -47,19 +47,24 @@ func (n *Node) TransferLeader(ctx context.Context, name string) error {
 // Limits bound what the cluster stores. They are part of the replicated state, so they are the same
 // on all nodes and survive restarts. In [Node.SetLimits] a zero field means the default.
 //
-// If clients fill the quota of sessions, locks and groups, or the limit Sessions or QueueSlots,
-// nodes can still use half as much again. Events never fail at the quota, and never take the room
-// that a lock needs: the cluster forgets the oldest instead. kith's own small keys, such as drain
-// marks, may exceed the quota by 1 MiB.
+// Three rules keep a full cluster working:
+//
+//   - Clients cannot crowd out nodes. Nodes may exceed Sessions, QueueSlots, and the quota of
+//     sessions, locks and groups by 50 %.
+//   - Events never fail because of the quota, and never use space that a lock needs. The cluster
+//     drops the oldest events instead.
+//   - kith's own small keys, such as the marks of drained nodes, may exceed the quota by 1 MiB.
 type Limits struct {
-	// StateBytes is the quota of all keys and values, with 160 bytes on top for each key; the
-	// default is 1 GiB. Locks, groups, sessions and events may use an eighth of it in addition, so
-	// they work when the keys are at their quota. All of it is in the memory of every node.
+	// StateBytes is the quota of all keys and values; each key counts 160 bytes extra. The default
+	// is 1 GiB. Locks, groups, sessions and events have a separate quota of an eighth of
+	// StateBytes, so they keep working when the keys have filled theirs. Every node keeps all of
+	// this in memory.
 	StateBytes uint64 `json:"state_bytes"`
 	// KeyBytes bounds the name of a key. The default is 1 KiB, the maximum 16 KiB.
 	KeyBytes uint64 `json:"key_bytes"`
-	// ValueBytes bounds the value of a key. The default is 1 MiB. It can be set to up to 16 MiB,
-	// but no value reaches 8 MiB: that is kv.MaxTxn, the limit for a write with its key and conditions.
+	// ValueBytes bounds the value of a key. The default is 1 MiB, the maximum 16 MiB. In practice,
+	// values stay below 8 MiB, because kv.MaxTxn limits a whole write to that size, including its
+	// key and conditions.
 	ValueBytes uint64 `json:"value_bytes"`
 	// TxnOps bounds the conditions, and the operations, of one transaction. The default is 128.
 	TxnOps uint64 `json:"txn_ops"`
@@ -92,10 +97,10 @@ func (n *Node) SetLimits(ctx context.Context, l Limits) error {
 	return n.raft.SetLimits(ctx, kithtype.Limits(l))
 }
 
-// TrustRefusals resumes crash detection by refused connections after a wrong crash report has
-// stopped it ([ConsensusStatus].RefusalsForged). Call it on any node once nothing refuses
-// connections on behalf of live nodes any more; otherwise the next wrong report can give a lock to
-// a second holder for up to the SessionTTL.
+// TrustRefusals turns crash detection on again, after a false crash report has turned it off
+// ([ConsensusStatus].RefusalsForged). Call it on any node, but only after you have fixed the
+// firewall or proxy that refused connections on behalf of a live node. Otherwise the next false
+// report can give a lock to a second holder for up to the SessionTTL.
 //
 // It blocks until the change is committed or ctx ends. It fails as a write to [Node.KV] does.
 func (n *Node) TrustRefusals(ctx context.Context) error {

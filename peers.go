@@ -15,8 +15,8 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// contacts returns the control addresses of all possible members that this node knows, by name: those
-// of the last agreed list, also from an earlier run, and those that gossip sees alive.
+// contacts returns the control addresses of all possible members, by name. They come from the last
+// agreed list, which may be from an earlier run, and from the nodes that gossip considers alive.
 func (n *Node) contacts() map[string]string {
 	all := make(map[string]string)
 	for _, p := range n.edits.LastAgreed().Sorted() {
@@ -31,8 +31,9 @@ func (n *Node) contacts() map[string]string {
 	return all
 }
 
-// memberPeers returns the peers that a list from the server must overlap with, given the current
-// one. Until this node knows the members, those are the current peers, if it is one of them.
+// memberPeers returns the peers with which a new list from the server must overlap. Normally these
+// are the members of the cluster. Until this node knows the members, it returns the current list,
+// or nil if that list does not contain this node.
 func (n *Node) memberPeers(current *peers.Peers) *peers.Peers {
 	select {
 	case <-n.started:
@@ -93,8 +94,8 @@ func (n *Node) mayBeListedNow(list *peers.Peers) bool {
 	return id.MayBeListed(list)
 }
 
-// apply makes list the current peers list. It concerns the other peers: this node keeps its own
-// entry until it restarts.
+// apply makes list the current peers list. Only the entries of other peers take effect: this node
+// keeps its own entry until it restarts.
 func (n *Node) apply(list *peers.Peers) error {
 	if _, err := endpoint.ClusterName(n.cfg.Cluster, list); err != nil {
 		return err
@@ -121,20 +122,25 @@ func (n *Node) apply(list *peers.Peers) error {
 	return nil
 }
 
-// SetPeers edits the peers list on a node that was started with Config.Peers. The difference to the
-// list that this node was given before applies to the whole cluster: peers are added, removed or
-// changed everywhere, and Raft's voters follow. Changes to a node's own entry take effect when it
-// restarts.
+// SetPeers edits the peers list on a node that was started with Config.Peers. It compares list with
+// the list that this node was last given, and applies the difference to the whole cluster: peers
+// are added, removed or changed everywhere, and the leader adjusts the voters. Changes to a node's
+// own entry take effect when it restarts.
 //
-// SetPeers does not block: the edit applies on this node at once, and elsewhere when a majority
-// of the voters has agreed. An edit of an entry that was changed elsewhere meanwhile does not
-// apply, nor does a list that has too few of the present members to be this cluster's (see
-// [peers.Peers.CheckOverlap]). A list that removes most of the voters waits until they have stopped
-// or got such a list too; [Node.EditPeers] does not. [Status].PeersConflicts reports all three. On an
-// observer, whose own list only provides contacts, SetPeers changes nothing.
+// SetPeers does not block: the edit applies on this node at once, and elsewhere when a majority of
+// the voters has agreed. [Status].PeersConflicts reports three cases in which an edit does not
+// apply:
 //
-// Errors, after which the list is unchanged: [ErrPeersFromFile] if the node follows a file
-// or a server, [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the
+//   - Another node has changed the same entry in the meantime.
+//   - The list contains too few of the current members, and so seems to belong to another cluster;
+//     see [peers.Peers.CheckOverlap].
+//   - The list removes most of the voters. It applies once those voters have stopped, or have been
+//     given such a list too. [Node.EditPeers] does not wait for that.
+//
+// On an observer, SetPeers changes nothing: an observer uses its own list only to find members.
+//
+// After an error, the list is unchanged. The errors are [ErrPeersFromFile] if the node follows a
+// file or a server, [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the
 // list.
 func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 	if n.cfg.Peers == nil {
@@ -153,10 +159,12 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 }
 
 // EditPeers changes the peers list of the whole cluster, on any node. It calls edit with a copy of
-// the agreed list, again if another edit was faster, and blocks until a majority of the voters has
-// agreed on the result, or ctx ends. edit must not call this node. If the list comes from a server,
-// make the same change there: the cluster returns to the server's list after about two minutes,
-// but keeps added peers while they run.
+// the agreed list, and calls it again if another edit is committed first. It blocks until a
+// majority of the voters has agreed on the result, or ctx ends. edit must not call methods of this
+// node.
+//
+// If the list comes from a server, make the same change there. Otherwise the cluster reverts to the
+// server's list after about two minutes, except that it keeps added peers while they run.
 //
 // After these errors the list is unchanged: the error of edit, a *peers.InvalidError with all faults
 // of its result, and the errors of [Node.Ready]. An error whose outcome is [Unknown] means that the
@@ -179,10 +187,13 @@ func (n *Node) EditPeers(ctx context.Context, edit func(*peers.Peers) error) err
 // Peers returns a copy of the current peers list: the nodes that should exist.
 func (n *Node) Peers() *peers.Peers { return n.list.Get() }
 
-// PeersLists returns the lists that the current one results from: this node's own, nil without
-// one; the list that the cluster has agreed on, nil if this node does not know it; and the
-// current one, which has this node's edits before the cluster agrees. It does not block. The lists must
-// not be changed.
+// PeersLists returns three versions of the peers list:
+//
+//   - own is the list that this node was given, or nil if it has none.
+//   - agreed is the list in the replicated state, or nil if this node does not know it.
+//   - current is the list in use. It includes this node's edits, even before they are committed.
+//
+// PeersLists does not block. The caller must not change the lists.
 func (n *Node) PeersLists() (own, agreed, current *peers.Peers) {
 	own, agreed, current = n.edits.Lists()
 	if n.source.Standalone {

@@ -16,24 +16,25 @@ import (
 // Use it to offer keys, locks and groups over a protocol of your own. [Node.Client] returns one. It
 // is safe for concurrent use.
 //
-// What the program holds belongs to its session, which the cluster knows by the client's ID. Any
-// node can use and renew that session, so the program may move between nodes. A Client is one
-// handle of it. Several handles, on one node or many, are separate holders, members and workers,
-// except where they give the same name to [lock.As] or [group.Name].
+// The program's locks, group members and ephemeral keys belong to its session, which the cluster
+// finds by the client's ID. Any node can use and renew that session, so the program may move
+// between nodes. A Client is one handle to the session. Different handles, on one node or many,
+// count as separate holders, members and workers, unless they pass the same name to [lock.As] or
+// [group.Name].
 //
-// No node keeps the session alive: call [Client.Renew], through any handle. The first lock, member
-// or worker of a handle also counts as a renewal. Their contexts end before the session can time
-// out, with [ErrSessionEnded] as the cause. If this node is cut off while the program renews
-// through another one, they end although the session lasts, and the slots stay until they are
-// released.
+// Nodes do not renew the session automatically: call [Client.Renew] on any handle. A handle also
+// renews it once, for its first lock, member or worker. The contexts of locks, members and workers
+// end before the session can time out, with [ErrSessionEnded] as the cause. They also end if this
+// node is cut off, even if the program keeps the session alive through another node. In that case
+// the slots stay in their queues until they are released.
 //
-// After a move to another node, call [Client.Close] on the old handle, not Release, which would
-// release a named lock for all handles. The others then stop only when their node learns of it, or at
-// their deadline. Calls of Acquire and Lead that still run on the old handle keep the slot until
-// their contexts end.
+// After a move to another node, call [Client.Close] on the old handle. Do not call Release there:
+// it would release a named lock for all handles, and the other handles would keep working until
+// their nodes learn of the release, or until their deadlines. If a call of Acquire or Lead is still
+// running on the old handle, it keeps the slot until its context ends.
 //
-// A program in another process must keep its own deadline: the TTL after it has sent the last
-// renewal that succeeded, minus 1 %, minus the time that it needs to stop.
+// A program in another process must compute its own deadline. Start at the time at which it sent
+// the last successful renewal, add 99 % of the TTL, and subtract the time that it needs to stop.
 type Client struct {
 	id      string
 	ttl     time.Duration
@@ -44,19 +45,20 @@ type Client struct {
 }
 
 // Client returns the client with this ID. It does not block; call [Client.Close] when you no longer
-// need it. The first call that needs a session opens one that lasts ttl after each renewal. With a
-// ttl of 0 the client uses only a session that is open already, and with an empty ID none.
+// need it. The first call that needs a session opens one that lasts ttl after each renewal. If ttl
+// is 0, the client uses only a session that is already open. If id is empty, it has no session.
 func (n *Node) Client(id string, ttl time.Duration) *Client {
 	return n.newClient(n.raft, id, max(ttl, 0))
 }
 
-// ClientInSession is [Node.Client] for one session of the client, whose ID [Client.Renew] has
-// returned. It never opens a session. Once that one has ended, every call that would change
-// something fails with [ErrSessionEnded] and the outcome [NotDone]. Reads still work.
+// ClientInSession is like [Node.Client], but binds the client to one session, whose ID
+// [Client.Renew] has returned. It never opens a session. Once that session has ended, every call
+// that would change something fails with [ErrSessionEnded] and the outcome [NotDone]. Reads still
+// work.
 //
-// For keys and for the client's own locks and members, the check and the change are one step. For
-// events, revocations, and transactions with as many operations as [Limits] permits, the session is
-// checked first, and may end before the change is committed.
+// For keys and for the client's own locks and members, the session is checked atomically with the
+// change. For events, revocations, and transactions with the maximum number of operations (see
+// [Limits]), the session is checked first, and may end before the change is committed.
 func (n *Node) ClientInSession(id string, session uint64) *Client {
 	return n.newClient(remote.Bind(n.raft, id, session), id, 0)
 }
@@ -91,13 +93,14 @@ func (c *Client) Group(name string, options ...group.Option) *group.Group {
 // Context ends with Close, or with the node.
 func (c *Client) Context() context.Context { return c.remote.Queues().Replica().Context() }
 
-// Close ends the contexts of this handle's locks, members and shards, and waits for its work in the
-// background, for half a second at most if the cluster does not answer. The session and all that it
-// holds stay in the cluster; see [Client.End].
+// Close ends the contexts of this handle's locks, members and shards, and waits for the handle's
+// background work. If the cluster does not answer, it waits at most half a second. The session and
+// all that it holds stay in the cluster; see [Client.End].
 func (c *Client) Close() { c.remote.Close() }
 
 // Session returns the ID and the TTL of the client's session, or [ErrSessionEnded] if it has none.
-// It opens none. If this node does not know of one, it blocks as [kv.Store.Get] does.
+// It never opens a session. If this node's copy of the state has no session of the client, Session
+// asks the cluster, and blocks as [kv.Store.Get] does.
 func (c *Client) Session(ctx context.Context) (id uint64, ttl time.Duration, err error) {
 	const op = "find session"
 	if c.id == "" {
@@ -111,9 +114,9 @@ func (c *Client) Session(ctx context.Context) (id uint64, ttl time.Duration, err
 	return s.ID, s.TTL, nil
 }
 
-// Renew keeps the session for its TTL from some moment during the call, and opens one if necessary.
-// It returns its ID and TTL: a new ID means that all that the client held is lost. It blocks until a
-// majority has confirmed the renewal, or until ctx or the node ends.
+// Renew renews the session, and opens one if necessary. The TTL restarts at some moment during the
+// call. Renew returns the session's ID and TTL. If the ID has changed, the client has lost all that
+// it held. Renew blocks until a majority has confirmed the renewal, or until ctx or the node ends.
 func (c *Client) Renew(ctx context.Context) (id uint64, ttl time.Duration, err error) {
 	s, err := remote.RenewSession(ctx, c.replica, c.id, c.ttl)
 	if err != nil {
@@ -126,9 +129,10 @@ func (c *Client) Renew(ctx context.Context) (id uint64, ttl time.Duration, err e
 // to it. It blocks until that is committed, or until ctx or the node ends. The error is
 // [ErrSessionEnded] if there is no session.
 //
-// A handle whose node is cut off, or has ended without Leave or Retire, cannot confirm that it has
-// stopped. If one that has held something is not closed, End waits until the session times out. If
-// ctx ends during that wait, the session can no longer be renewed, and still times out.
+// Each open handle that has ever held something must first confirm that it has stopped. A handle
+// cannot do so if its node is cut off, or has ended without Leave or Retire. End then waits until
+// the session times out. If ctx ends during that wait, the session can no longer be renewed, and
+// still times out.
 func (c *Client) End(ctx context.Context) error {
 	const op = "end session"
 	if c.id == "" {

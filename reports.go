@@ -19,16 +19,16 @@ func (n *Node) KeyFingerprint() string {
 	return n.endpoint.Key.Fingerprint()
 }
 
-// AddProblems adds a source of problems, like Config.Problems, to a node that runs. check returns
+// AddProblems adds a source of problems, like Config.Problems, to a running node. check returns
 // what is wrong with a part of the program, in sentences, for [Status] and `kith doctor`. It must
-// not block, and may be called concurrently. remove takes it away again.
+// not block, and may be called concurrently. Call remove to unregister it.
 func (n *Node) AddProblems(check func() []string) (remove func()) {
 	return n.health.Problems.Add(check)
 }
 
-// AddWarnings adds a source of warnings: check returns what works now and may fail later, in
-// sentences, for [Checkup] and `kith doctor`. Warnings do not make the node unhealthy. check may
-// read local files, and may be called concurrently. remove takes it away again.
+// AddWarnings adds a source of warnings. check describes things that work now but may fail later,
+// in sentences, for [Checkup] and `kith doctor`. Warnings do not make the node unhealthy. check may
+// read local files, and may be called concurrently. Call remove to unregister it.
 func (n *Node) AddWarnings(check func() []string) (remove func()) {
 	return n.health.Warnings.Add(check)
 }

@@ -10,10 +10,11 @@ import (
 
 type shardManager = shard.Manager
 
-// Shards returns the set of count shards with this name, from 1 to [shard.MaxCount]. It is shared by
-// the whole cluster: the nodes that call its Run divide the shards among themselves, and any node
-// can call the owner of a key. All of them must use the same count. If the name, the count or an
-// option is invalid, the methods of the set return [shard.ErrInvalid].
+// Shards returns the set of shards with this name. count is the number of shards, from 1 to
+// [shard.MaxCount]. The set is shared by the whole cluster: the nodes that call its Run divide the
+// shards among themselves, and any node can call the owner of a key. All nodes must use the same
+// count. If the name, the count or an option is invalid, the methods of the set return
+// [shard.ErrInvalid].
 func (n *Node) Shards(name string, count int, options ...shard.Option) *shard.Set {
 	return n.shards.Set(name, count, options...)
 }
@@ -41,14 +42,14 @@ func (n *Node) ShardSets() ([]shard.Status, error) { return n.shards.Sets() }
 // stays in the list for about a minute after its last worker on this node has ended.
 func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 
-// DrainShards makes the workers of all sets on a node hand their shards over, and keeps them from
-// getting others until [Node.UndrainShards], also after restarts. It works from any node, and needs
-// no message to the drained one. Shards stay where they run while the other workers are full or fail.
-// The mark ends when no peer, member or observer has had the name for 45 minutes.
+// DrainShards moves the shards of all sets away from a node. The node gets no shards until
+// [Node.UndrainShards], even if it restarts. A shard stays on the node while all other workers are
+// full or failing. You can call DrainShards on any node, even if the drained node is unreachable.
+// The cluster forgets the drain when no peer, member or observer has had that name for 45 minutes.
 //
-// It blocks until the cluster has recorded that, or until ctx or the node ends. It does not wait for
-// the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the cluster has no such
-// node, and the errors of writing a key.
+// DrainShards blocks until the cluster has recorded the drain, or until ctx or the node ends. It
+// does not wait for the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the
+// cluster has no such node, and the errors of writing a key.
 func (n *Node) DrainShards(ctx context.Context, node string) error {
 	return n.shards.SetDrained(ctx, node, true)
 }
@@ -81,8 +82,8 @@ func (n *Node) newShards() *shardManager {
 	return m
 }
 
-// raiseFeature raises the feature level as an observer does when it starts. Shards also work at
-// level 1, but there their locks fill the history of changes.
+// raiseFeature raises the cluster to the feature level that observers need. Shards also work at
+// level 1, but at that level their locks fill the history of changes that watches use.
 func (n *Node) raiseFeature(ctx context.Context) {
 	if replica, err := n.raft.Replica(ctx); err == nil {
 		_ = replica.AdmitObserver(ctx)

@@ -53,7 +53,8 @@ type Status struct {
 
 	// Alive is the number of members that are alive, including this node and unreachable ones.
 	Alive int `json:"alive"`
-	// Observers is how many of them are observers. One that has left or failed is not counted anywhere.
+	// Observers is how many of the alive members are observers. Observers that have left or failed
+	// are not counted in any field.
 	Observers int `json:"observers,omitzero"`
 	// Leaving is the number of members that have announced that they leave.
 	Leaving int `json:"leaving"`
@@ -72,8 +73,9 @@ type Status struct {
 	Backup *kithtype.BackupStatus `json:"backup,omitempty"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
 	Problems []string `json:"problems"`
-	// Findings has the Problems with their codes, and what else the node knows without a probe:
-	// warnings, and conditions for readiness that fail. Nodes before release 0.6.0 report none.
+	// Findings has the Problems with their codes. It also has the warnings and failed readiness
+	// conditions that the node can find without probing other nodes. Nodes before release 0.6.0
+	// report none.
 	Findings []kithtype.Finding `json:"findings,omitempty"`
 	// Notices are reminders and suspicions, which a healthy node can have. Nodes before release 0.8.0
 	// report none.
@@ -113,7 +115,7 @@ type MissingPeer struct {
 // result.
 func (n *Node) Status() Status { return n.newStatus(n.health.Status()) }
 
-// newStatus returns the status in c as this package has it.
+// newStatus converts the status in c to the public type.
 func (n *Node) newStatus(c kithtype.Checkup) Status {
 	s := c.Status
 	status := Status{
@@ -156,7 +158,7 @@ func (n *Node) newStatus(c kithtype.Checkup) Status {
 	return status
 }
 
-// healthParts returns the parts of this node that state facts about its health.
+// healthParts returns the parts of this node from which package doctor gathers facts.
 func (n *Node) healthParts(dns func() []string) doctor.Node {
 	return doctor.Node{
 		Endpoint:   n.endpoint,

@@ -13,25 +13,28 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// How long after the end of its context each step of Leave may continue. The program's work cannot
-// use up the time of the steps that other nodes depend on, and all end within three seconds.
+// Leave still runs its steps after its context has ended, in overtime (see drain.Overtime). These
+// constants are the deadlines of the steps, counted from the end of that context. The program's
+// work has the earliest deadlines, so it cannot use up the time of the steps that other nodes
+// depend on. All steps end within three seconds.
 const (
-	headStartOvertime = 250 * time.Millisecond // what handlers use of it is added to the next two
+	headStartOvertime = 250 * time.Millisecond // the time used here extends the next two deadlines
 	finishOvertime    = time.Second            // services, shards, and work that still has its locks
 	workOvertime      = finishOvertime + maxSessionGrace
 	handOverOvertime  = 2500 * time.Millisecond
-	gossipOvertime    = 1900 * time.Millisecond // an announcement can take a second longer
+	gossipOvertime    = 1900 * time.Millisecond // announcing the leave can take a second longer
 	messagesOvertime  = 2700 * time.Millisecond
 	callsOvertime     = 2900 * time.Millisecond
 	closeOvertime     = 2950 * time.Millisecond
 )
 
-// How long after the DrainTimeout each step of Leave may continue, so that a head start and the grace
-// of holders take their time from these. With a second each for services and the log, all end within
-// Leave's thirteen seconds.
+// These constants are the deadlines of the steps while the context of Leave has not ended. They
+// count from the end of the DrainTimeout, so a long head start or grace leaves less time for the
+// later steps. Withdrawing the services and flushing the log add up to a second each. The total
+// stays within the thirteen seconds that the comment of Leave states.
 const (
-	hopsLimit     = time.Second     // of the requests that package forward passes on
-	handOverLimit = 7 * time.Second // gossip follows, with two and a half
+	hopsLimit     = time.Second     // for the requests that package forward is relaying
+	handOverLimit = 7 * time.Second // the next step, leaving gossip, takes up to 2.5 s
 	messagesLimit = 8 * time.Second
 	callsLimit    = 10 * time.Second
 	// retireTime is added to these limits for Retire.
@@ -39,26 +42,28 @@ const (
 )
 
 const (
-	// handlerPatience is how long after the drain Leave returns without the handlers that ignore
-	// their contexts.
+	// handlerPatience is how long after the DrainTimeout Leave waits for handlers that ignore their
+	// contexts. Then it returns without them.
 	handlerPatience = 10 * time.Second
-	// stopPoll is the time between two looks at work that is stopping.
+	// stopPoll is the interval at which a stop checks whether work has ended.
 	stopPoll = 2 * time.Millisecond
-	// slowStop is how long a step waits for the program before it logs that.
+	// slowStop is how long a step waits for the program before it logs that it is waiting.
 	slowStop = time.Second
-	// maxLoggedHolders limits the holders that one record names.
+	// maxLoggedHolders limits the number of holders in one log record.
 	maxLoggedHolders = 10
 )
 
 // Close ends the node at once. Other nodes see it as failed, and holders get no time to stop: use
 // [Node.Leave] for an orderly end.
 //
-// Close first closes the message port and ends the contexts of handlers, whose replies are lost. While
-// one of them runs and the node holds a lock, a shard or the lead of a group, Close waits for the
-// session's grace at most, half a second by default.
-// Then it ends all contexts, stops Raft and closes the control port. At last it waits for the handlers,
-// unless Leave has given up on them, so handlers must not call it. It waits one second at most for
-// the log. A second Close returns the result of the first.
+// Close first closes the message port and ends the contexts of handlers, whose replies are lost. If
+// a handler is still running and the node holds a lock, owns a shard or leads a group, Close waits
+// for the handler for up to the session's grace, half a second by default. Then it ends all other
+// contexts, stops Raft and closes the control port.
+//
+// Finally, Close waits until all handlers have returned, unless Leave has already stopped waiting
+// for them. Handlers must therefore not call Close. It waits at most one second for the logger. A
+// second Close returns the result of the first.
 func (n *Node) Close() error {
 	if killed := n.host.Killed; killed != nil && killed() {
 		return n.end(ErrClosed)
@@ -72,50 +77,60 @@ func (n *Node) Close() error {
 // Leave finishes the work in progress, leaves the cluster and closes the node. Other nodes see this
 // one as left, not failed. It stays in the peers list and can start again; see also [Node.Retire].
 //
-// Stop a program in this order: drain its HTTP servers, call Leave, and only then end what its
-// handlers need, such as workers and databases. Do not call Unhandle or end the context of Lead
-// before. Leave logs how many messages from [Node.Send] it has accepted but not handled.
-// Behind a load balancer, fail /readyz and wait before the servers close; see docs/balancers.md.
+// Stop a program in this order: drain its HTTP servers, call Leave, and only then stop the workers,
+// databases and other things that its handlers need. Do not call Unhandle or end the context of
+// Lead before Leave has returned. Behind a load balancer, fail /readyz and wait before the servers
+// close; see docs/balancers.md.
+//
+// Leave takes these steps:
 //
 //  1. [Node.CheckReady] fails. The node removes the instances of its services, then drains its
 //     shards and hands them over; see shard.Set.Run.
-//  2. New requests fail with transport.ErrUnreachable and the outcome [NotDone], so that callers ask
-//     another node. Running handlers and queued messages get Config.DrainTimeout to finish.
-//  3. The functions of Lead see their contexts end with [ErrSessionEnded], and get a DrainTimeout of
-//     their own. The handlers may need them, and so get a head start: until they have finished, but
-//     two seconds or the DrainTimeout at most.
-//  4. The contexts of locks and members end in the same way, once the handlers and functions have
-//     finished or are out of time. Holders get the session's grace, half a second by default, to
-//     release. For the functions, that grace is the last part of their DrainTimeout.
-//  5. Each [Client] that has held something is closed. The session ends, which passes on all that is
-//     still held. Another voter takes over leadership if this node has it. A learner takes over its
-//     vote; without one, five voters become three, and three stay as they are.
-//  6. The node announces that it has left. Until then it handles messages from [Node.Send], which get
-//     another DrainTimeout to finish. They wait during steps 4 and 5. After those, a handler that
-//     passes its context gets its locks and ephemeral keys in a last session.
+//  2. New requests fail with transport.ErrUnreachable and the outcome [NotDone], so that callers
+//     ask another node. Running handlers and queued messages get Config.DrainTimeout to finish.
+//  3. Handlers may depend on the functions that Group.Lead runs, so they get a head start: Leave
+//     waits until they have finished, for at most two seconds or the DrainTimeout, whichever is
+//     less. Then the contexts of those functions end with [ErrSessionEnded], and the functions get
+//     a DrainTimeout of their own.
+//  4. When the handlers and functions have finished or run out of time, the contexts of locks and
+//     group members end with the same cause. Holders get the session's grace, half a second by
+//     default, to release their locks. For the functions of step 3, the grace is the last part of
+//     their DrainTimeout.
+//  5. Each [Client] that has held something is closed. The session ends, which releases all that is
+//     still held. If this node is the Raft leader, it transfers leadership. If it is a voter, a
+//     learner is promoted in its place. Without a learner, a cluster of five voters shrinks to
+//     three, and a cluster of three keeps its voters.
+//  6. The node announces that it has left. Until then it accepts messages from [Node.Send], and
+//     gives them another DrainTimeout to finish. Messages that arrive during steps 4 and 5 are held
+//     back until this step. Their handlers can still take locks and write ephemeral keys, in a new
+//     and final session, if they pass their own context to those calls. Leave logs how many
+//     messages it has accepted but not handled.
 //  7. This node's own calls finish, new ones fail with [ErrClosed], and the node closes.
 //
-// An idle node leaves within three seconds. After the shards, Leave takes up to thirteen seconds more
-// than the DrainTimeout if a learner is catching up, there is no quorum, or a handler ignores its
-// context. Leave logs work that does not stop, and returns without it.
+// An idle node leaves within three seconds. Once the shards have drained, Leave takes at most the
+// DrainTimeout plus thirteen seconds. It takes that long only if a learner is catching up, there is
+// no quorum, or a handler ignores its context. Leave logs work that does not stop, and returns
+// without waiting for it.
 //
 // If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds.
-// The head start gets a quarter of a second, and the program's work one and a half. If that cuts a
-// step short, Leave returns the cause of ctx.
+// The head start is then limited to 250 ms, and the program's work to 1.5 s. If that cuts a step
+// short, Leave returns the cause of ctx.
 //
-// A handler that outlasts the head start cannot use the context of Lead. It should write with its own
-// context and kv.IfHeld(group.MemberOf(leading)), where leading is the context of Lead's function.
+// A handler that runs longer than the head start finds that the context of Lead has ended. So a
+// handler should write with its own context and kv.IfHeld(group.MemberOf(leading)), where leading
+// is the context of Lead's function.
 //
-// Handlers must not call Leave. A function of Lead may: pass the function's context, or Leave
-// waits the whole DrainTimeout for its own caller.
+// Handlers must not call Leave. A function that Lead runs may call it, but must pass its own
+// context. Otherwise Leave waits the whole DrainTimeout for that function to return.
 func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 
 // Retire is [Node.Leave] for a node that will not return: it also removes the node from the peers
-// list of the whole cluster. If that leaves two peers, they have one voter. A retired node that is
-// started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
+// list of the whole cluster. If two peers remain, only one of them is a voter. A retired node that
+// is started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
 //
-// A removed node cannot use the cluster, so a peer handles its last messages in step 4. From then on,
-// [Node.Send] to it waits, and fails with transport.ErrNoPeer once the entry is removed.
+// A removed node cannot use the cluster. So Retire handles the last messages in step 4 of Leave
+// instead of step 6, except on an observer. After step 4, [Node.Send] to this node waits, and fails
+// with transport.ErrNoPeer once the entry is removed.
 //
 // Retire blocks up to five seconds longer than Leave, and closes the node in any case. Beside the
 // errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such
@@ -136,7 +151,7 @@ func (n *Node) leave(ctx context.Context, retires bool) error {
 	defer steps.Close()
 
 	lateShards := steps.Run(finishOvertime, n.drainShards)
-	drained := time.Now().Add(max(n.DrainTimeout(), 0)) // at the latest
+	drained := time.Now().Add(max(n.DrainTimeout(), 0)) // when the drain ends, at the latest
 	limit := drained.Add
 	if retires {
 		limit = drained.Add(retireTime).Add
@@ -185,8 +200,8 @@ func (n *Node) handOver(ctx context.Context, retires bool) error {
 	return nil
 }
 
-// awaitShutDown waits for a Close or another Leave that has come further. Their handlers still need
-// the session.
+// awaitShutDown waits until a concurrent Close or Leave, which is already closing the node, has
+// finished. The session must not end before that, because handlers may still need it.
 func (n *Node) awaitShutDown(ctx context.Context) {
 	select {
 	case <-n.ctx.Done():
@@ -194,8 +209,10 @@ func (n *Node) awaitShutDown(ctx context.Context) {
 	}
 }
 
-// outlastHolder returns ctx without a future end by ErrSessionEnded. Leave itself ends the context of
-// a holder in that way, which is no reason to hurry. A context with a deadline stays as it is.
+// outlastHolder returns a context that ends with ctx, unless the cause is ErrSessionEnded. A holder
+// may pass its own context to Leave, and Leave itself ends that context with this cause. That must
+// not shorten the remaining steps. If ctx has a deadline or has already ended, outlastHolder
+// returns it unchanged.
 func outlastHolder(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, hasDeadline := ctx.Deadline(); hasDeadline || ctx.Err() != nil {
 		return ctx, func() {}
@@ -241,20 +258,20 @@ func (n *Node) logWork(level slog.Level, message string, holders queue.Holders, 
 	}
 }
 
-// ending is the state of a node's end.
+// ending is the state that a node needs while it closes.
 type ending struct {
 	closeOnce sync.Once
-	closed    chan struct{} // see once
+	closed    chan struct{} // closed when the function passed to once has returned
 	closeErr  error
 
-	// program ends when the program's code has returned, or Leave has given up on it.
+	// program ends when the program's code has returned, or when Leave has stopped waiting for it.
 	program     context.Context
 	stopWaiting context.CancelFunc
 	closeLog    sync.Once
 }
 
-// once runs the first call's shutDown, and has all calls wait for it. They wait on a channel, because
-// virtual time stands still while a goroutine waits for a sync.Once.
+// once runs shutDown on its first call. All calls block until that run has finished. They wait on a
+// channel, because virtual time stands still while a goroutine waits for a sync.Once.
 func (e *ending) once(shutDown func()) {
 	first := false
 	e.closeOnce.Do(func() { first, e.closed = true, make(chan struct{}) })
@@ -272,8 +289,8 @@ func (n *Node) end(cause error) error {
 	return n.closeErr
 }
 
-// shutDown stops everything in the reverse order of its start. It waits for the program only as
-// closeMessages does.
+// shutDown stops all parts of the node, in the reverse order of their start. It does not wait for
+// the program's code, except for the grace in closeMessages.
 func (n *Node) shutDown(cause error, grace time.Duration) {
 	n.once(func() {
 		n.stop()
@@ -294,7 +311,8 @@ func (n *Node) shutDown(cause error, grace time.Duration) {
 			n.gossip.Close()
 		}
 		if n.link != nil {
-			// After all others: a closed port tells the peers that this process is dead (S12).
+			// The control port closes last, because peers take a closed port for a dead process
+			// (S12).
 			errs = append(errs, n.link.Close())
 		}
 		n.network.Close()
@@ -312,8 +330,9 @@ func (n *Node) shutDown(cause error, grace time.Duration) {
 	})
 }
 
-// closeMessages closes the message port, and ends the contexts of handlers. It waits for the handlers
-// within grace, and only while the node holds something that they may be working under.
+// closeMessages closes the message port, and ends the contexts of handlers. It waits up to grace
+// for the handlers to return, but only while the node holds a lock or position that they may rely
+// on.
 func (n *Node) closeMessages(grace time.Duration) error {
 	var holding sync.WaitGroup
 	defer holding.Wait()
@@ -335,7 +354,7 @@ func (n *Node) joinProgram() {
 	defer n.stopWaiting()
 
 	if n.messages != nil {
-		_ = n.messages.Close() // shutDown has the error
+		_ = n.messages.Close() // shutDown has already recorded the error
 	}
 	if n.queues != nil {
 		n.queues.Close()

@@ -7,7 +7,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// passLate is the middleware that passes the messages which arrive during a stop through n.lateCalls.
+// passLate is middleware that sends calls through the gate n.lateCalls once a stop has begun.
 func (n *Node) passLate(next transport.Handler) transport.Handler {
 	return func(ctx context.Context, m transport.Message) (transport.Message, error) {
 		if n.lateCalls.Begun() {
@@ -28,8 +28,8 @@ func (n *Node) drainMessages(ctx context.Context) {
 	}
 }
 
-// logUnhandled logs the one-way messages that a stop has lost, given the count of failed ones at its
-// start. The message port must be closed.
+// logUnhandled logs how many one-way messages the stop has lost. failedBefore is the number that
+// had already failed when the stop began. The message port must be closed.
 func (n *Node) logUnhandled(failedBefore int64) {
 	if lost := n.messages.OneWayStats().Unhandled - failedBefore; lost > 0 {
 		n.log.Warn("accepted messages were not handled during the stop", "messages", lost,
@@ -37,7 +37,8 @@ func (n *Node) logUnhandled(failedBefore int64) {
 	}
 }
 
-// endLateSession ends the session that the handlers of such messages may have opened.
+// endLateSession ends the final session, which handlers may have opened for messages that arrived
+// during the stop.
 func (n *Node) endLateSession(ctx context.Context) {
 	if !n.lateCalls.Used() {
 		return

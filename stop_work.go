@@ -9,26 +9,29 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 )
 
-// maxHeadStart limits how long the functions of Lead keep running for handlers, because a handler may
-// be waiting for a function's context to end.
+// maxHeadStart limits how long Leave waits for handlers before it stops the functions of Lead.
+// There must be a limit, because a handler may itself be waiting for such a function's context to
+// end.
 const maxHeadStart = 2 * time.Second
 
-// workDrain is the part of Leave that waits for the program. Handlers may need the functions of Lead,
-// and both may need locks, so they stop in that order.
+// workDrain is the part of Leave that waits for the program. Three kinds of work stop, in this
+// order: handlers of requests, the functions that Group.Lead runs, and the holders of locks and of
+// positions in groups. Each kind may depend on the kinds after it.
 type workDrain struct {
 	node    *Node
 	began   time.Time
 	timeout time.Duration // the DrainTimeout
-	grace   time.Duration // of holders
+	grace   time.Duration // how long holders get to release
 	removes bool          // the node is about to remove its entry, after which handlers cannot use the cluster
 
-	functions queue.Holders      // that Leave waits for
+	functions queue.Holders      // the functions of Lead that Leave waits for
 	handled   <-chan struct{}    // closed when the handlers have finished, or after giveUp
 	giveUp    context.CancelFunc // ends the wait for the handlers
 }
 
-// drainWork refuses requests, and waits for handlers, functions and holders. ctx is that of Leave,
-// whose cause it returns if the work runs out of overtime.
+// drainWork refuses new requests, and waits for handlers, functions and holders. ctx is the context
+// of Leave. If ctx has ended and the work does not finish in the overtime, drainWork returns its
+// cause.
 func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes bool) error {
 	defer n.queues.FinishStop()
 	if n.running.Err() != nil {
@@ -41,7 +44,7 @@ func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes boo
 	functions := n.queues.BeginStop(handled)
 	n.lateCalls.Begin()
 	n.duties.BeginStop()
-	go func() { // finish waits for it
+	go func() { // workDrain.finish waits for this goroutine
 		defer close(handled)
 		n.messages.DrainRequests(handling)
 		n.duties.AwaitLeaders(handling)
@@ -70,9 +73,11 @@ func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes boo
 	})
 }
 
-// giveHeadStart waits for the handlers while a function runs, also one that has called Leave.
+// giveHeadStart waits for the handlers to finish before the functions of Lead are stopped. It
+// returns early if no function is running. A function that has itself called Leave counts as
+// running.
 func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
-	own := drain.NewOvertime(ctx) // the shards may have used up that of Leave
+	own := drain.NewOvertime(ctx) // a new overtime, since draining the shards may have used up Leave's
 	defer own.Close()
 
 	own.Run(headStartOvertime, func(ctx context.Context) {
@@ -91,8 +96,9 @@ func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
 	})
 }
 
-// awaitWithLocks waits for the functions until only the grace is left before they are due. It waits
-// as long for the handlers, and in any case until their own timeout.
+// awaitWithLocks waits for the functions and handlers while their locks are still valid. It waits
+// for the functions until one grace before due. It waits for the handlers until then too, or until
+// their own timeout if that is later.
 func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	locksEnd := due.Add(-w.grace)
 	functions, cancel := w.until(ctx, locksEnd)
@@ -108,12 +114,14 @@ func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	messages, cancel := w.until(ctx, later(handlersEnd, time.Now().Add(w.grace)))
 	defer cancel()
 	if w.removes {
-		w.node.messages.Drain(messages) // the removal ends the wait of senders
+		w.node.messages.Drain(messages) // senders wait from now on, and fail when the entry is removed
 	}
 	w.node.lateCalls.Pause(messages)
 }
 
-// finish stops the holders, and waits for all work until it is due or their grace is over.
+// finish ends the contexts of the holders, and gives them the grace to release. It waits for
+// functions and handlers until due. If there are holders, it waits for them at least until the
+// grace is over.
 func (w workDrain) finish(ctx context.Context, due time.Time) {
 	holders := w.node.queues.StopAll()
 	graceEnd := time.Now().Add(w.grace)
@@ -125,13 +133,13 @@ func (w workDrain) finish(ctx context.Context, due time.Time) {
 
 	grace, cancel := w.until(ctx, graceEnd)
 	defer cancel()
-	holders.Wait(grace) // also for the one of ctx, which may have called Leave in another goroutine
+	holders.Wait(grace) // includes the holder that owns ctx, which may have called Leave in another goroutine
 	w.functions.Wait(ctx)
 
 	w.awaitHandlers(ctx)
 	w.giveUp()
 	<-w.handled
-	w.node.messages.DrainRequests(ctx) // for the last messages of the holders
+	w.node.messages.DrainRequests(ctx) // handles the last messages that the holders have sent
 
 	if others := holders.Except(ctx); ctx.Err() != nil || len(others.Working()) > 0 {
 		w.node.logWork(slog.LevelWarn, "leaving before all work has stopped", others,

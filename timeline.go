@@ -42,8 +42,9 @@ const (
 	TimelineSession TimelineKind = kithtype.TimelineSession
 	// TimelineLock means that a holder has lost one or several locks, or was asked to release one.
 	TimelineLock TimelineKind = kithtype.TimelineLock
-	// TimelineGroup means that a member of a group is gone, perhaps its leader, or that an empty
-	// group has a leader. One event has all groups and locks that were lost with a session.
+	// TimelineGroup means that a group has lost a member, perhaps its leader, or that an empty
+	// group has gained a leader. When a session ends, a single event lists all groups and locks
+	// that it held.
 	TimelineGroup TimelineKind = kithtype.TimelineGroup
 	// TimelineShards means that the shards of a set get new owners.
 	TimelineShards TimelineKind = kithtype.TimelineShards
@@ -57,9 +58,9 @@ const (
 	TimelineObservers TimelineKind = kithtype.TimelineObservers
 )
 
-// Timeline returns the events after a time that this node has seen since it started, the oldest
-// first. The node keeps the latest 256 events of each kind. Timeline does not block. The caller
-// must not change the Nodes of an event.
+// Timeline returns the events that this node has seen after the given time, oldest first. The node
+// keeps the latest 256 events of each kind, and none from before its start. Timeline does not
+// block. The caller must not change the Nodes of an event.
 func (n *Node) Timeline(after time.Time) []TimelineEvent {
 	var events []TimelineEvent
 	for _, e := range n.timeline.Since(after) {
