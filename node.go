@@ -50,8 +50,8 @@ type Node struct {
 	logs *logqueue.Queue
 	late *late.Meter
 
-	// network wraps cfg.Network, and hides slow DNS lookups. The DNS checks use cfg.Network
-	// directly, because they must notice slow lookups.
+	// network wraps cfg.Network in a resolver that tolerates slow DNS. The DNS checks use
+	// cfg.Network directly, because they must notice slow lookups.
 	network *link.Resolving
 
 	duties *duty.Host // for packages forward, cron and replica, which find it in ctx

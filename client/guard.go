@@ -13,16 +13,18 @@ import (
 const (
 	// guardInterval is the time between two checks of the agent of a long-lived request.
 	guardInterval = 5 * time.Second
-	// guardResultAge is how long other requests use the result of such a check.
+	// guardResultAge is how long the result of such a check is reused for other requests.
 	guardResultAge = guardInterval - time.Second
-	// guardTimeout leaves the agent time to say why it is stale.
+	// guardTimeout limits a check. It is long enough for a stale agent to reply with the reason.
 	guardTimeout = httpwire.StaleAfter + 500*time.Millisecond
-	// returnDelay is how much later than the others an agent may return from an outage.
+	// returnDelay is how long an agent gets to recover from an outage after another agent has
+	// recovered, before requests leave it.
 	returnDelay = 3 * time.Second
 )
 
-// outage tracks whether a long-lived request is without a current agent, for [Client.OnStale]. One
-// goroutine at a time uses it: the request's guard while there is one.
+// outage tracks whether a long-lived request lacks an agent with current state, for
+// [Client.OnStale]. Only one goroutine uses it at a time. While the request has a guard, that is
+// the guard's goroutine.
 type outage struct {
 	notify func(error) // may be nil
 	active bool
@@ -30,7 +32,8 @@ type outage struct {
 
 func (c *Client) newOutage() *outage { return &outage{notify: c.onStale} }
 
-// set records why the request is not served, or nil if it is, and reports each change of that.
+// set records why the request is not served, or nil if it is. It calls notify when an outage begins
+// or ends.
 func (o *outage) set(stale error) {
 	if was := o.active; was != (stale != nil) {
 		if o.active = !was; o.notify != nil {
@@ -39,19 +42,21 @@ func (o *outage) set(stale error) {
 	}
 }
 
-// guard checks the agent of a long-lived request. If that is silent or stale and another one is
-// current, it ends the request. Otherwise the request stays, so an outage of the whole cluster costs
-// no waiter its position, and no worker its shards.
+// guard checks the agent that serves a long-lived request, such as a watch. An agent is current if
+// it can answer a linearizable read, and stale otherwise. If the agent is silent or stale and
+// another agent is current, the guard ends the request, so that the client repeats it there.
+// Otherwise the request continues. So during an outage of the whole cluster, waiters keep their
+// positions and workers keep their shards.
 //
 // The checks are linearizable reads, which agents of all releases answer. A nil guard does nothing.
 type guard struct {
-	notices chan error // the latest that the agent has said about itself
+	notices chan error // the agent's latest notice of whether it is stale
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
 
 // startGuard guards a request to an agent, until stop is called or ctx ends. It returns nil if the
-// request is not long-lived, or if a bad agent would have no consequence.
+// request is not long-lived, or if there is neither another agent nor an OnStale function.
 func (c *Client) startGuard(ctx context.Context, end context.CancelCauseFunc, to *agent, o *outage) *guard {
 	if o == nil || len(c.agents) == 1 && o.notify == nil {
 		return nil
@@ -90,7 +95,8 @@ func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error
 	case <-time.After(pause):
 	}
 
-	// The check of a stale agent takes as long as the agent needs for its next notice.
+	// Keep listening for notices during the check. If the agent is stale, its next notice takes as
+	// long as the check does.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	checked := make(chan error, 1)
@@ -107,8 +113,8 @@ func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error
 	}
 }
 
-// notify passes on that the agent has said that it is stale, or with nil that it is current. It
-// does not block. Only one goroutine calls it.
+// notify passes on a notice from the agent: an error if the agent is stale, or nil if it is
+// current. It does not block. Only one goroutine calls it.
 func (g *guard) notify(stale error) {
 	if g == nil {
 		return
@@ -138,13 +144,14 @@ func (c *Client) checkCurrent(ctx context.Context, a *agent, maxAge time.Duratio
 
 		err := c.ask(ctx, a, request{op: "check", path: "/limits", timeout: httpwire.StaleAfter})
 		if refusal, ok := errors.AsType[*ReplyError](err); ok {
-			refusal.URL = a.base // the caller has not asked for that route
+			refusal.URL = a.base // omit the path, since the caller has not asked for /limits
 		}
 		return err
 	})
 }
 
-// shouldLeave reports whether another agent is current while from, which was stale, still is.
+// shouldLeave reports whether a request should leave the stale agent from. That is so if another
+// agent is current, and from does not recover.
 func (c *Client) shouldLeave(ctx context.Context, from *agent, o *outage) bool {
 	began := time.Now()
 	if !c.moveToCurrent(ctx, from) {
@@ -154,15 +161,16 @@ func (c *Client) shouldLeave(ctx context.Context, from *agent, o *outage) bool {
 		return true
 	}
 
-	// The whole cluster may have been out, and its nodes do not all return at the same moment.
+	// The whole cluster may have been down, and its nodes do not all recover at the same moment.
+	// Give this agent time to recover, too.
 	return wakeup.Sleep(ctx, returnDelay) && c.checkCurrent(ctx, from, 0) != nil && ctx.Err() == nil
 }
 
 // errFound ends the checks of other agents.
 var errFound = errors.New("an agent is current")
 
-// moveToCurrent makes further requests go to another agent than from, and reports whether one is
-// current. It asks all at once, and takes the first that confirms it.
+// moveToCurrent looks for a current agent other than from, and reports whether it has found one. It
+// asks all agents at once. Further requests go to the first agent that passes the check.
 func (c *Client) moveToCurrent(ctx context.Context, from *agent) bool {
 	ctx, found := context.WithCancelCause(ctx)
 	defer found(nil)

@@ -13,7 +13,8 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// receive serves the stream of a request from another node. It never forwards it again.
+// receive serves a request that another node has forwarded on a stream. It never forwards the
+// request again.
 func (n *localNode) receive(ctx context.Context, stream *transport.Stream) error {
 	if err := n.serveStream(ctx, stream); err != nil {
 		return stream.CloseWithError(err) // refusals and hang-ups do not count as failed calls
@@ -32,7 +33,7 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	}
 	defer endHop()
 
-	if stream.Header()[probeKey] != "" { // it must not count towards MaxForwarded
+	if stream.Header()[probeKey] != "" { // a probe must not count towards MaxForwarded
 		if !n.serves(id) {
 			return n.refusal(id)
 		}
@@ -63,7 +64,7 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	forget := context.AfterFunc(w.ended, func() { _ = w.checkHangUp() })
 	result := c.run(w, w.head.request)
 	forget()
-	release() // the rest does not need the duty
+	release() // finishing the reply need not delay a move of the duty
 
 	conn := c.conn.Load()
 	if conn == nil {
@@ -76,7 +77,7 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	return conn.Close()
 }
 
-// accept reports the admission, and reads the request.
+// accept tells the forwarding node that the request is admitted, and then reads the request.
 func (w *streamWriter) accept() error {
 	w.frame(frameAdmitted).admission(admission{takesForms: true, takesHangUps: true})
 	if err := w.send(); err != nil {

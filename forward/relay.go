@@ -13,7 +13,9 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// relay is the entry's side of a stream. It repeats the handler's calls on the client's writer.
+// relay forwards a request from the node that has received it from the client. It reads from the
+// stream what the remote handler does with its ResponseWriter, and repeats those calls on the
+// client's ResponseWriter.
 type relay struct {
 	*attempts
 	stream   *transport.Stream
@@ -23,10 +25,10 @@ type relay struct {
 	keepOpen func() bool // detaches the stream from the request's context
 	upload   *upload     // nil without a body
 
-	begun    atomic.Bool // the reply
+	begun    atomic.Bool // the reply has begun
 	hungUp   atomic.Bool // see hangUp
-	refused  bool        // the client's writer has failed
-	lifted   bool        // the server's read deadline
+	refused  bool        // a write to the client has failed
+	lifted   bool        // the server's read deadline has been removed
 	complete bool        // the handler has returned
 }
 
@@ -42,7 +44,8 @@ func (x *relay) close() {
 	}
 }
 
-// run sends an admitted request and replies to it. It returns an error only if the request is untouched.
+// run sends an admitted request, and copies the reply to the client. It returns an error only if no
+// handler has seen the request.
 func (x *relay) run() error {
 	if x.r.Form != nil && !x.admitted.takesForms {
 		x.r = withFormInBody(x.r)
@@ -65,7 +68,7 @@ func (x *relay) run() error {
 		x.upload.start()
 	}
 	if x.endless {
-		x.endHop() // Leave does not wait for it
+		x.endHop() // Leave does not wait for endless requests
 	}
 
 	x.outcome = duty.Answered
@@ -91,7 +94,7 @@ func (x *relay) requestHead() requestHead {
 		request:        r,
 		replyHeader:    x.w.Header(),
 		hasBody:        r.Body != nil && r.Body != http.NoBody,
-		bodyWaits:      len(r.Header["Expect"]) > 0, // the first read sends status 100
+		bodyWaits:      len(r.Header["Expect"]) > 0, // reading the body would send status 100 too early
 		hijackable:     reaches[http.Hijacker](x.w),
 		hidesDeadlines: !reaches[deadlines](x.w),
 	}
@@ -101,7 +104,8 @@ func (x *relay) requestHead() requestHead {
 	return head
 }
 
-// seemsEndless notes that the reply is a hijacked connection or an event stream.
+// seemsEndless is called if the reply is a hijacked connection or an event stream. It marks the
+// request as endless, unless the program decides that with the option Endless.
 func (x *relay) seemsEndless() {
 	if x.front.isEndless == nil {
 		x.endless = true
@@ -136,7 +140,7 @@ func (x *relay) copyReply() error {
 		case frameAbandon:
 			x.abandonRead()
 		case frameReadDeadline:
-			x.lifted = true // the stream has the handler's deadline, which replaces the server's
+			x.lifted = true // the handler's deadline applies to the stream, and replaces the server's
 			_ = control.SetReadDeadline(time.Time{})
 		case frameWriteDeadline:
 			err = x.copyWriteDeadline()

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// The pauses between attempts. A change of the holder ends them.
+	// The limits of the pause between attempts. A change of the holder, the node that leads the
+	// group or owns the shard, ends the pause early.
 	minPause, maxPause = time.Millisecond, 100 * time.Millisecond
 	// silencePoll is how often an attempt that has no answer checks whether it should go on.
 	silencePoll = 100 * time.Millisecond
@@ -32,7 +33,8 @@ var (
 	errNoHandler = errors.New("it has no handler for forwarded requests; its program may be an older version")
 )
 
-// attempts is a request that this node has not admitted at once.
+// attempts holds the state of a request that this node could not serve at once, while it looks for
+// a node that admits the request.
 type attempts struct {
 	client
 	front   *Handler
@@ -44,7 +46,7 @@ type attempts struct {
 	outcome duty.Outcome // of the attempt that was admitted
 }
 
-// route makes attempts until a node admits the request, or answers 503.
+// route makes attempts until a node admits the request. If none does in time, it answers with 503.
 func (h *Handler) route(c client, id duty.ID) duty.Outcome {
 	a := &attempts{client: c, front: h, node: h.node, id: id, wait: h.newWait(c.r)}
 	a.endless = h.isEndless != nil && h.isEndless(carriedFields(c.r))
@@ -60,7 +62,7 @@ func (h *Handler) route(c client, id duty.ID) duty.Outcome {
 	}
 }
 
-// run returns an error only if the request is untouched.
+// run makes the attempts. It returns an error only if no handler has seen the request.
 func (a *attempts) run() error {
 	var ok bool
 	if a.endHop, ok = a.node.host.BeginHop(); !ok {
@@ -82,7 +84,7 @@ func (a *attempts) run() error {
 	return err
 }
 
-// mistake returns why the set of h cannot be used, or nil.
+// mistake returns an error if the handler's set of shards is invalid or has the wrong count.
 func (h *Handler) mistake() error {
 	if h.set == nil {
 		return nil
@@ -93,7 +95,7 @@ func (h *Handler) mistake() error {
 	return nil
 }
 
-// noteVacancy has the node's monitor report the duty if it stays without a server.
+// noteVacancy records that no node serves the duty. The node reports a problem if that lasts.
 func (a *attempts) noteVacancy() { a.node.host.Vacancies.Record(a.id, (*prober)(a.front)) }
 
 func mayRetry(err error) bool {
@@ -131,7 +133,7 @@ func (a *attempts) retry() error {
 	}
 }
 
-// try makes one attempt. After an error, the request is untouched.
+// try makes one attempt. After an error, no handler has seen the request, so it can be tried again.
 func (a *attempts) try() error {
 	holder, err := a.node.host.Holder(a.id)
 	switch {
@@ -154,7 +156,8 @@ func (a *attempts) try() error {
 	return nil
 }
 
-// bareCause removes the outcome, which is not that of the request, and hints that may have addresses.
+// bareCause strips the outcome and the hint from err. The outcome describes an internal call, not
+// the client's request, and the hint may reveal addresses.
 func bareCause(err error) error {
 	if errors.Is(err, transport.ErrUnreachable) {
 		return transport.ErrUnreachable

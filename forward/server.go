@@ -18,16 +18,16 @@ import (
 const (
 	// goodbyeTime is how long an interrupted request can still read and write.
 	goodbyeTime = 250 * time.Millisecond
-	// drainPoll is the time between two looks at the requests of a server that drains.
+	// drainPoll is the interval at which a draining server checks its running requests.
 	drainPoll = 25 * time.Millisecond
 )
 
-// server is one call of Serve.
+// server holds the state of one call of Handler.Serve.
 type server struct {
 	front   *Handler
 	hold    duty.Hold
 	handler http.Handler
-	ctx     context.Context // of Serve
+	ctx     context.Context // the context that was passed to Serve
 
 	calls    context.Context // the parent of the requests' contexts
 	endCalls context.CancelCauseFunc
@@ -54,15 +54,17 @@ func newServer(ctx context.Context, front *Handler, hold duty.Hold, handler http
 // servedKey marks the contexts of requests that have reached their handlers.
 type servedKey struct{}
 
-// serverContext is the context of a hold with the values for handlers.
+// serverContext combines two contexts for handlers. It ends with the duty (duty.Hold.Context), and
+// has the values of the context that was passed to Serve.
 type serverContext struct {
 	context.Context
 	values context.Context
 	server *server
 }
 
-// Value implements context.Context. The values hide their own cancellation, so package context finds
-// that of the hold, and ends children synchronously.
+// Value implements context.Context. Package context also calls Value to find a parent that it can
+// cancel children with synchronously. c.values comes from context.WithoutCancel and offers no such
+// parent, so the lookup finds the duty's context.
 func (c *serverContext) Value(key any) any {
 	switch key {
 	case servedKey{}:
@@ -88,7 +90,8 @@ func (s *server) isOpen() bool {
 	}
 }
 
-// admit returns nil if the server takes no requests.
+// admit registers a new request, and returns its call. It returns nil if the server no longer
+// accepts requests.
 func (s *server) admit(ctx context.Context, client deadlines) *call {
 	careless := mutation.Bug(mutation.ForwardWithoutDuty)
 	if !s.isOpen() && !careless {
@@ -124,7 +127,7 @@ func (s *server) run() {
 	}
 
 	node := s.front.node
-	if s.front.set != nil && s.ctx.Err() == nil { // a shard that drains has its own limit
+	if s.front.set != nil && s.ctx.Err() == nil { // a draining shard has its own timeout
 		node.drains.begin(s.hold.Owned, s.hold.ID)
 	} else {
 		node.drains.begin(s.calls, s.hold.ID)

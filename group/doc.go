@@ -7,20 +7,24 @@
 // that needs n leaders uses the first n. When a member leaves, those behind it move up. So a member that is among the first n
 // stays there until it leaves or its session ends.
 //
-// [Group.Lead] runs a function while this node leads. [Group.Join] returns a [Member] for everything else: it has a position and data
-// that others see, and can wait to be among the first n. [Group.Leader], [Group.Members] and [Group.Watch] need no membership. A group
-// exists while it has members.
+// [Group.Lead] runs a function while this node leads. For other uses, [Group.Join] returns a
+// [Member], which has a position and data that other nodes can see, and can wait until it is among
+// the first n. You can call [Group.Leader], [Group.Members] and [Group.Watch] without joining. A
+// group exists while it has members.
 //
 // # Order by PID
 //
-// With [ByPID], members that do not lead yet are in the order of their nodes' PIDs, so that it is known in advance which node leads
-// next. Leaders stay in place when a node with a lower PID joins. A new leader may have joined before its predecessor, and then has a lower
-// token. For stores outside of kith, use the revision of a key that the leader writes with kv.IfHeld instead.
+// With [ByPID], members that do not lead yet are in the order of their nodes' PIDs, so that it is
+// known in advance which node leads next. Leaders stay in place when a node with a lower PID joins.
+// In this order, a new leader may have joined before its predecessor, and then has a lower token.
+// So do not use the token to fence stores outside of kith. Instead, let the leader write a key with
+// kv.IfHeld, and use that key's revision.
 //
 // # Losing a position
 //
-// A member belongs to its node's session. [Member.Context], and the context of a function that Lead runs, end before another member can
-// take the position: the node counts its session's time from the last renewal that it sent, and the cluster waits for longer than that.
+// A member belongs to its node's session. [Member.Context], and the context of a function that Lead
+// runs, end before another member can take the position: the node counts its session's TTL from the
+// moment at which it sent its last renewal, and the cluster waits longer than that.
 //
 // A process can be paused between checking its context and writing. Use kv.IfHeld with a member, or with [Member.First], to make a write to
 // kith's keys depend on the position, and pass [Member.Token] to other stores, which must refuse tokens lower than the highest they have seen.

@@ -24,7 +24,7 @@ type Group struct {
 	pid     uint32
 	leaders int   // see ByPID; 0 without it
 	stale   bool  // reads do not ask the cluster
-	invalid error // calls return it
+	invalid error // an invalid option, which all calls return
 }
 
 // Option is an option of kith's Node.Group.
@@ -43,8 +43,8 @@ func ByPID(leaders int) Option {
 	}
 }
 
-// NewGroup is not for programs, which call kith's Node.Group. It returns a group among the queues of
-// a node, which have an internal type. pid is the node's PID, or 0 if it has none.
+// NewGroup is for other packages of kith, and takes an internal type. Programs call kith's
+// Node.Group. pid is the node's PID, or 0 if it has none.
 func NewGroup(queues *queue.Manager, pid uint32, name string, options ...Option) *Group {
 	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid}
 	for _, o := range options {
@@ -62,8 +62,9 @@ func (g *Group) Name() string { return g.name }
 
 // Stale returns the same group, whose Members, Leader, Explain and Watch read this node's own copy
 // without asking the cluster. The copy is usually up to date, but can be old on a node that is cut
-// off. After a restart, they wait until the node has applied its own log, and up to 300 ms from
-// Start for the changes that it has missed. Changes are the same.
+// off. After a restart, these methods wait until the node has applied its own log. They then wait
+// for the changes that the node has missed, but no longer than until 300 ms after Start. Methods
+// that change the group are not affected.
 func (g *Group) Stale() *Group {
 	stale := *g
 	stale.stale = true
@@ -79,7 +80,7 @@ func (g *Group) queue() *statepb.QueueName {
 	return &statepb.QueueName{Kind: statepb.QueueName_GROUP, Name: g.name}
 }
 
-// checkFirst checks a number of leaders to wait for.
+// checkFirst returns an error unless a member of this group can wait to be among the first n.
 func (g *Group) checkFirst(n int) error {
 	if n < 1 || g.leaders > 0 && n > g.leaders {
 		return fmt.Errorf("%w: waiting to be among the first %d members", ErrInvalid, n)
@@ -118,7 +119,7 @@ func (g *Group) Leader(ctx context.Context) (MemberInfo, error) {
 	return e.Members[0], nil
 }
 
-// allMembers is the limit with which read leaves out no member.
+// allMembers is the limit that makes read return all members.
 const allMembers = math.MaxInt
 
 // read returns the group as this node has it, with up to limit members, and the revision of its
@@ -138,9 +139,13 @@ func (g *Group) read(limit int) (e Explanation, changed uint64, err error) {
 	return e, changed, err
 }
 
-// Watch returns the group, and again after each change. Slow readers may miss intermediate states, but not the last one. It blocks
-// as Members does before the first one. From then on it reads this node's copy of the state, also while there is no majority,
-// and waits while the node returns as a new member. It ends when ctx ends; if the node ends, or the watch cannot begin, an error is the last element.
+// Watch yields the group's current state, and its new state after each change. Slow readers may
+// miss intermediate states, but not the last one. Before the first state, Watch blocks as Members
+// does. From then on it reads this node's copy of the state, even while there is no majority. If
+// the node loses its state, Watch waits until it is a member again.
+//
+// The stream ends when ctx ends. If the node ends, or the watch cannot begin, the last element is
+// an error.
 func (g *Group) Watch(ctx context.Context) iter.Seq2[View, error] {
 	return func(yield func(View, error) bool) {
 		changed, cancel := replica.SubscribeName(g.replica, g.name)

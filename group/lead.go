@@ -19,14 +19,15 @@ const (
 
 // Lead joins the group, waits until the member is among the first n, and runs fn.
 //
-// The context of fn ends when ctx ends, or when the position can no longer be relied on, before another member can have it. fn must
-// return soon after that. The group keeps the position until fn has returned, if the session lasts that long. [MemberOf] returns the
-// member from the context, for example for kv.IfHeld.
+// The context of fn ends when ctx ends, or when the position is about to be lost. It always ends
+// before another member can take the position. fn must return soon after that. The member keeps its
+// position until fn has returned, if the session lasts that long. [MemberOf] returns the member
+// from the context, for example for kv.IfHeld.
 //
-// Node.Leave also ends that context, after a head start for the node's running handlers. It keeps the
-// position until fn and the handlers have returned, within the node's DrainTimeout from then.
-// A function that runs on for ten seconds, and longer than that timeout, is reported
-// as the finding work-not-stopped.
+// Node.Leave also ends the context of fn, after it has given the node's running handlers a head
+// start. From then on, the member keeps its position until fn and the handlers have returned, for
+// at most the node's DrainTimeout. If fn is still running after ten seconds and after the
+// DrainTimeout, the node reports the finding work-not-stopped.
 //
 // To stop a program, call Node.Leave while Lead runs, which then returns kith.ErrClosed. Do not let a
 // signal end ctx: running requests would lose their leader.
@@ -35,8 +36,13 @@ const (
 // returns, and begins again. It never runs fn twice at the same time. While the node has lost its state or is removed from the cluster,
 // Lead waits until it is a member again.
 //
-// Lead blocks until fn returns while it has the position, and returns the result of fn; until ctx ends; until the node ends; or until
-// Join fails for a reason that is not temporary. Then it leaves the group; if that takes longer than five seconds, it continues in the
+// Lead blocks until one of these happens:
+//
+//   - fn returns while the member has its position. Lead returns the result of fn.
+//   - ctx or the node ends.
+//   - Join fails for a reason that is not temporary.
+//
+// Lead then leaves the group. If that takes longer than five seconds, it continues in the
 // background. Lead's own errors have the outcome Unknown once fn has run, and NotDone before.
 func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error, options ...JoinOption) error {
 	const op = "lead"
@@ -53,7 +59,7 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 	var last *Member
 	defer func() {
 		if last != nil {
-			last.slot.Abandon() // if it was kept for a Join that has not continued it
+			last.slot.Abandon() // in case it was kept for a Join that did not happen
 		}
 	}()
 
@@ -75,7 +81,7 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 			}
 		}
 
-		g.queues.AwaitStop(ctx) // the program may exit when Lead returns, and other work is still finishing
+		g.queues.AwaitStop(ctx) // the program may exit when Lead returns, so wait for a Leave in progress
 		if ctx.Err() != nil {
 			return fail(context.Cause(ctx))
 		}
@@ -96,7 +102,7 @@ var errPositionLost = errors.New("group: the position was lost")
 func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error) (ran bool, err error) {
 	defer func() { // also if fn panics
 		if err == errPositionLost && m.slot.IsInterrupted() && m.slot.AwaitLease(ctx) == nil {
-			return // the next Join continues the member
+			return // keep the slot: the next Join takes it over
 		}
 
 		if ran {
@@ -110,7 +116,8 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 	if err != nil || ctx.Err() != nil {
 		return false, errPositionLost
 	}
-	// A child of the member's context, which has the values of ctx: it ends before another member can have the position.
+	// run is a child of the member's context, so it ends before another member can take the
+	// position. The member's context has the values of ctx.
 	run, cancel := context.WithCancelCause(context.WithValue(m.Context(), memberKey{}, m))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
@@ -132,7 +139,7 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 	if ctx.Err() != nil && err != nil {
 		return true, err
 	}
-	return true, errPositionLost // fn may have returned too late
+	return true, errPositionLost // fn may have returned after the position was lost
 }
 
 type memberKey struct{}

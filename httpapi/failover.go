@@ -13,9 +13,10 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// A client that knows other agents sends the header X-Leader-Within. An agent that is unlikely to
-// complete its request refuses it: a change that it proposed would end as unknown, and could not be
-// sent to another one.
+// A client that knows other agents sends the header X-Leader-Within. If this agent is unlikely to
+// complete such a request, it refuses the request at once, so that the client can try another
+// agent. If it proposed the change instead, the outcome would be unknown, and the client could not
+// safely retry.
 
 // errCannotCommit means that changes through this node do not complete, although it has a leader.
 var errCannotCommit = errors.New("this agent cannot complete writes")
@@ -26,15 +27,15 @@ func leaderWithin(r *http.Request) (time.Duration, bool) {
 	return time.Duration(ms) * time.Millisecond, err == nil
 }
 
-// checkFit returns an error if the client of r should use another agent. It blocks for the time in
-// the header at most.
+// checkFit returns an error if the client of r should use another agent. It blocks for at most the
+// time in the header.
 func (h *Handler) checkFit(r *http.Request) error {
 	within, ok := leaderWithin(r)
 	if !ok {
 		return nil
 	}
 
-	s := h.node.Sys().Status() // the status of the node also examines all shards
+	s := h.node.Sys().Status() // cheaper than Node.Status, which also examines all shards
 	if err := commitError(s.WriteWait, s.DiskFull); err != nil && changesState(r) {
 		return err
 	}
@@ -53,7 +54,8 @@ func changesState(r *http.Request) bool {
 	return isChange(r) && slices.Contains([]string{"data", "txn", "watches", "locks", "groups"}, segment)
 }
 
-// commitError returns why a node with these fields in its status cannot complete a write, or nil.
+// commitError takes two fields of a node's status, and returns why that node cannot complete a
+// write, or nil if it can.
 func commitError(writeWait time.Duration, diskFull bool) error {
 	switch {
 	case diskFull:
@@ -65,9 +67,9 @@ func commitError(writeWait time.Duration, diskFull bool) error {
 	return nil
 }
 
-// whileWritesCommit returns a context that ends if the client has other agents, and this one turns
-// out to be unable to add the member to the queue. A request for a lock has no time limit that would
-// end it.
+// whileWritesCommit returns a context that ends if this agent cannot commit the write that adds
+// member to the queue. It does so only for a client that has other agents. A request for a lock has
+// no time limit, so it would otherwise wait for ever.
 func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, member string) (context.Context, context.CancelFunc) {
 	if _, ok := leaderWithin(r); !ok {
 		return ctx, func() {}

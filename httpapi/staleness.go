@@ -18,7 +18,7 @@ import (
 const (
 	// confirmInterval is the pause after the node's state was confirmed to be current.
 	confirmInterval = 2 * time.Second
-	// confirmRetry is the pause after an attempt to confirm it has failed at once.
+	// confirmRetry is the pause before the next read, after a read has failed without waiting.
 	confirmRetry = 250 * time.Millisecond
 )
 
@@ -26,15 +26,15 @@ const (
 // is current.
 type staleness struct {
 	err   error         // why the state cannot be confirmed
-	lasts time.Duration // for how long that has been tried
+	lasts time.Duration // how long the monitor has been trying to confirm it
 }
 
 // staleMonitor notifies long-lived requests when the node's state is stale: a linearizable read has
 // not succeeded within [httpwire.StaleAfter]. That covers every cause, such as a node that is cut
 // off, has a stalled disk, or applies more slowly than the cluster commits.
 //
-// One goroutine reads for all requests, and runs only while there are any. It is safe for
-// concurrent use.
+// One goroutine does these reads for all requests, and runs only while there are listeners. A
+// staleMonitor is safe for concurrent use.
 type staleMonitor struct {
 	node Node
 	late *late.Meter
@@ -44,8 +44,8 @@ type staleMonitor struct {
 	stop      func() // ends the goroutine and waits for it; nil without listeners
 }
 
-// listen calls fn after each [httpwire.StaleAfter] for which the state is stale, and once when it
-// is current again. fn must not block, and may be called shortly after cancel has returned.
+// listen calls fn every [httpwire.StaleAfter] while the state is stale, and once when it is current
+// again. fn must not block, and may be called shortly after cancel has returned.
 func (m *staleMonitor) listen(fn func(staleness)) (cancel func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -104,8 +104,8 @@ func (m *staleMonitor) run(ctx context.Context) {
 	}
 }
 
-// confirm returns nil when the state is current, or an error after [httpwire.StaleAfter] and the
-// time that late nodes need.
+// confirm returns nil as soon as a linearizable read succeeds. It returns an error after
+// [httpwire.StaleAfter], which it extends by the scheduling delays of busy nodes.
 func (m *staleMonitor) confirm(ctx context.Context) error {
 	ctx, cancel := m.late.WithTimeout(ctx, httpwire.StaleAfter, late.Commit)
 	defer cancel()
@@ -137,7 +137,7 @@ func staleError(err error) error {
 	if failed, ok := errors.AsType[*outcome.Error](err); ok {
 		err, hint = failed.Err, failed.Hint
 	}
-	if errors.Is(err, context.DeadlineExceeded) { // not the client's deadline
+	if errors.Is(err, context.DeadlineExceeded) { // the monitor's own deadline, not the client's
 		err = outcome.ErrNoQuorum
 	}
 

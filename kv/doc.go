@@ -27,15 +27,17 @@
 //
 // # Reads
 //
-// Reads are linearizable on every node: they return every write that was acknowledged before the call. A majority
-// confirms that, in one round for all reads that wait. [Store.Stale] reads this node's own copy without asking, which
-// may be old on a node that is cut off. [Store.Snapshot] serves several reads at one revision.
+// Reads are linearizable on every node: they return every write that was acknowledged before the
+// call. A majority confirms each read, and concurrent reads share one round of messages.
+// [Store.Stale] reads this node's own copy without asking the cluster; that copy may be old on a
+// node that is cut off. [Store.Snapshot] serves several reads at one revision.
 //
 // # Outcomes
 //
-// A write that returns a revision is on the disks of a majority and applied on this node. Every error contains an
-// outcome, which kith.OutcomeOf returns: the write had no effect, it has taken effect, or that is unknown, so that it may
-// still take effect later. The crash of a leader is not an error: the write is repeated, and takes effect once. Unknown
+// A write that returns a revision is on the disks of a majority and applied on this node. Every
+// error contains an outcome, which kith.OutcomeOf returns: NotDone if the write had no effect, Done
+// if it has taken effect, or Unknown if it may have taken effect or may still do so. The crash of a
+// leader causes no error: the node sends the write again, and it takes effect once. Unknown
 // outcomes mostly result from the caller's own deadline.
 //
 // # Watches

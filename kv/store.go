@@ -21,16 +21,18 @@ type Revision uint64
 
 // Entry is a key as it was when it was read.
 type Entry struct {
-	// Key is the name of the key. In a long listing or a watch, it may share memory with about 30
-	// other names. Use strings.Clone if you keep only a few of many for a long time.
+	// Key is the name of the key. In a long listing or a watch, it may share its memory with about
+	// 30 other names. If you keep a few of these names for a long time, copy them with
+	// strings.Clone.
 	Key   string
 	Value []byte // owned by the caller; nil if it is empty
 	// Revision is the revision of the last change, and Created the revision of the change that created
 	// the key.
 	Revision, Created Revision
-	// TTL is the time until the key expires, by this node's estimate of the cluster's time; 0: it
-	// does not expire. An overdue key has 1 ms. On a node that is cut off, a stale read shows that
-	// until the node returns. After an outage, the TTL can be longer than before.
+	// TTL is the time until the key expires, by this node's estimate of the cluster's time. It is 0
+	// if the key does not expire. A key that has expired but is not deleted yet has a TTL of 1 ms.
+	// On a node that is cut off, stale reads show such a key until the node reconnects. After an
+	// outage, the TTL can be longer than before.
 	TTL time.Duration
 	// Ephemeral keys are deleted with the session that they belong to.
 	Ephemeral bool
@@ -43,7 +45,7 @@ type Entry struct {
 type Store struct {
 	replica replica.Replica
 	stale   bool             // reads do not ask the cluster
-	restart *replica.CatchUp // for which stale reads wait; may be nil
+	restart *replica.CatchUp // stale reads wait for it after a restart; may be nil
 	turns   *turns           // of Update; shared with the result of Stale
 }
 
@@ -51,13 +53,15 @@ type Store struct {
 // which has an internal type.
 func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(turns)} }
 
-// Stale returns a store that reads this node's own copy of the keys, without asking the cluster. The copy is usually
-// up to date, but can be old on a node that is cut off. It never goes back while the node runs. Writes are the same.
+// Stale returns a store that reads this node's own copy of the keys, without asking the cluster.
+// The copy is usually up to date, but can be old on a node that is cut off. It never goes back
+// while the node runs. Writes work as in any other store.
 //
-// Its reads block only after a restart, until the node has applied its own log or their context ends.
-// They also wait for the changes that the node has missed, until 300 ms after Start at the latest. A watch
-// that begins before the log is applied waits up to 3 s for them. Neither of these two waits takes more than
-// half the time to the context's deadline. On a node that has no state, reads fail at once.
+// Stale reads block only after a restart, until the node has applied its own log or their context
+// ends. They then wait for the changes that the node has missed, but no longer than until 300 ms
+// after Start. A watch that begins before the log is applied waits up to 3 s for those changes. The
+// wait for missed changes never takes more than half the time to the context's deadline. On a node
+// that has no state, reads fail at once.
 func (s *Store) Stale() *Store {
 	return &Store{replica: s.replica, stale: true, restart: replica.CatchUpOf(s.replica), turns: s.turns}
 }
@@ -85,7 +89,7 @@ func (s *Store) confirm(ctx context.Context, op, name string) error {
 	return outcome.With(op, name, s.replica.Barrier(ctx), outcome.NotDone)
 }
 
-// checkText returns the error of a call about name if text is not UTF-8, as all names are.
+// checkText returns an error if text is not valid UTF-8. op and name describe the call.
 func checkText(op, name, text string) error {
 	if !utf8.ValidString(text) {
 		return notDone(op, name, fmt.Errorf("%w: %q is not valid UTF-8", ErrInvalid, text))
@@ -93,8 +97,8 @@ func checkText(op, name, text string) error {
 	return nil
 }
 
-// barrierSince is barrier for a caller that knows of a change at the revision. If this node's copy does
-// not have that one yet, a stale store asks the cluster, too.
+// barrierSince is barrier for a caller that knows of a change at the given revision. If this node's
+// copy does not have that change yet, even a stale store asks the cluster.
 func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revision) error {
 	if s.stale {
 		s.catchUp(ctx)
@@ -111,9 +115,10 @@ func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revi
 // catchUpTimeout is enough for a node that has restarted to find a leader.
 const catchUpTimeout = 3 * time.Second
 
-// catchUp lets a node that still applies its log get the changes that it has missed, so that a watch does
-// not report them as new. Without a majority it gives up, and leaves the caller half of its time.
-// Once the log is applied, a watch waits as other reads do.
+// catchUp delays a stale watch after a restart. If the node is still applying its log, catchUp also
+// waits for the changes that the node has missed, so that the watch does not report them as new.
+// Without a majority it gives up, after at most half of the caller's time. If the log is already
+// applied, it waits as other stale reads do.
 func (s *Store) catchUp(ctx context.Context) {
 	if _, ok := errors.AsType[*replica.ReplayError](s.replica.View(func(*state.Machine) {})); !ok {
 		s.restart.Await(ctx)
@@ -129,7 +134,7 @@ func (s *Store) catchUp(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = s.replica.Barrier(ctx) // otherwise the node's own copy serves
+	_ = s.replica.Barrier(ctx) // if this fails, the watch uses the node's own copy
 }
 
 // Get returns the key's entry, or ErrNotFound. It returns every write that was acknowledged before the
@@ -177,8 +182,8 @@ func (s *Store) newEntry(item *state.Item, now uint64) Entry {
 	return e
 }
 
-// remaining returns the time until expires. For keys that have expired and will be deleted with the
-// next entry of the log it is not 0, which means that a key does not expire.
+// remaining returns the time until expires, or 0 if the key does not expire. So it must not return
+// 0 for a key that has expired and is about to be deleted.
 func remaining(expires, now uint64) time.Duration {
 	switch {
 	case expires == 0:

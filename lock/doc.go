@@ -12,9 +12,10 @@
 // At most one caller holds the lock, or n with [Limit], in order of arrival. The queue is replicated: it survives
 // crashes of leaders, and restarts of all nodes.
 //
-// A lock is held until it is released or the session of its node ends. [Held.Context] ends before another caller can get the
-// lock: the holder counts its session's time from the last renewal that it sent, and the cluster waits for longer than that.
-// So programs that do the protected work with this context never work at the same time.
+// A lock is held until it is released or the session of its node ends. [Held.Context] ends before
+// another caller can get the lock: the holder counts its session's TTL from the moment at which it
+// sent its last renewal, and the cluster waits longer than that. So programs that do the protected
+// work with this context never work at the same time.
 //
 // # Fencing tokens
 //
@@ -25,10 +26,17 @@
 //
 // # Losing a lock
 //
-// The cause of [Held.Context] says why it ended: kith.ErrSessionEnded if the node could not renew its session in time, because it
-// was cut off, paused or asleep; [ErrRevoked] if someone asked the holder to release the lock; kith.ErrClosed if the node was closed;
-// [ErrReleased] after Release. A revoked lock still belongs to its holder until Release. In the other cases it is gone, except
-// that the lock of a kith.Client stays until Release for as long as the client's session lasts.
+// The cause of [Held.Context] says why it ended:
+//
+//   - kith.ErrSessionEnded: the node could not renew its session in time, because it was cut off,
+//     paused or asleep.
+//   - [ErrRevoked]: another caller has asked the holder to release the lock.
+//   - kith.ErrClosed: the node was closed.
+//   - [ErrReleased]: the holder has called Release.
+//
+// A revoked lock still belongs to its holder until Release. In the other cases the lock is gone.
+// The exception is the lock of a kith.Client, which stays until Release for as long as the client's
+// session lasts.
 //
 // Callers that stop waiting leave nothing behind: their slots in the queue are removed in the background if necessary.
 package lock

@@ -19,15 +19,15 @@ type Lock struct {
 	limit   uint64
 	data    string
 	member  string // see As
-	invalid error  // calls return it
+	invalid error  // an invalid option, which all calls return
 }
 
 // Option is an option of kith's Node.Lock.
 type Option func(*Lock)
 
-// Limit makes the lock a semaphore with up to n holders; the default is 1. Each caller has its own limit, so that a new one
-// can be rolled out host by host: a caller gets the lock only while at most n hold it, including itself, and never before
-// those that came before it.
+// Limit makes the lock a semaphore with up to n holders; the default is 1. Each caller applies its
+// own limit, so you can roll out a new limit host by host. A caller gets the lock only if there
+// will then be at most n holders, and never before callers that came earlier.
 func Limit(n int) Option {
 	return func(l *Lock) {
 		l.limit = uint64(n)
@@ -40,11 +40,13 @@ func Limit(n int) Option {
 // Data is shown to others beside the name of the holder, for example what the lock is held for.
 func Data(data []byte) Option { return func(l *Lock) { l.data = string(data) } }
 
-// As acquires the lock under this name instead of the node's. A session has at most one holder or
-// waiter with the name: while it exists, Acquire fails with ErrTaken. A kith.Client that has moved
-// to another node continues with the position that it had. All its handles that use the name are
-// one holder: a Release through any of them releases the lock, so stop the work on all of them
-// first. The name must not be empty, or end in "#" and a number.
+// As acquires the lock under this name instead of the node's. A session can have only one holder or
+// waiter with a given name; a second Acquire fails with ErrTaken. The name must not be empty, or
+// end in "#" and a number.
+//
+// With As, a kith.Client that has moved to another node continues at the position that it had. All
+// of the client's handles that use the name count as one holder. A Release through any of them
+// releases the lock, so stop the work on all of them first.
 func As(name string) Option {
 	return func(l *Lock) {
 		l.member = name
@@ -54,8 +56,8 @@ func As(name string) Option {
 	}
 }
 
-// NewLock is not for programs, which call kith's Node.Lock. It returns a lock among the queues of a
-// node, which have an internal type.
+// NewLock is for other packages of kith, and takes an internal type. Programs call kith's
+// Node.Lock.
 func NewLock(queues *queue.Manager, name string, options ...Option) *Lock {
 	l := &Lock{queues: queues, name: name, limit: 1}
 	for _, o := range options {
@@ -74,10 +76,14 @@ func (l *Lock) Name() string { return l.name }
 // Acquire waits for the lock. Callers on all nodes get it in order of arrival. It blocks until
 // then, or until ctx or the node ends.
 //
-// After an error the caller neither holds the lock nor waits for it, so the outcome is always NotDone. Errors are the cause of
-// ctx, with a hint that names the holder; ErrRevoked if this caller was asked to release it; kith.ErrSessionEnded if the node's
-// session ended; ErrInvalid, ErrTooLarge, ErrQuota, ErrFull, and the errors of all calls to the
-// cluster. With [As] they can also be ErrTaken or a *LimitError.
+// After an error the caller neither holds the lock nor waits for it, so the outcome is always
+// NotDone. The errors are:
+//
+//   - the cause of ctx, with a hint that names the holder;
+//   - ErrRevoked, if this caller's slot was revoked while it waited;
+//   - kith.ErrSessionEnded, if the node's session ended;
+//   - ErrInvalid, ErrTooLarge, ErrQuota, ErrFull, and the errors of all calls to the cluster;
+//   - with [As], also ErrTaken or a *LimitError.
 func (l *Lock) Acquire(ctx context.Context) (*Held, error) { return l.acquire(ctx, "acquire", false) }
 
 // TryAcquire is Acquire without waiting for others: if the lock is held, the error is ErrHeld and contains a *HeldError.
@@ -105,7 +111,7 @@ func (l *Lock) acquire(ctx context.Context, op string, try bool) (*Held, error) 
 	err = slot.Await(ctx, int(l.limit))
 	if err != nil && slot.IsInterrupted() {
 		if err = slot.AwaitLease(ctx); err == nil {
-			defer slot.Abandon() // has no effect once the slot is continued
+			defer slot.Abandon() // has no effect if the new attempt takes over the slot
 			return l.acquire(ctx, op, try)
 		}
 	}

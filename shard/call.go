@@ -18,23 +18,25 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// The pauses of a call that an owner has refused. A change of the owner ends them.
+// The limits of the pause before a refused call is retried. A change of the owner ends the pause
+// early.
 const minCallPause, maxCallPause = time.Millisecond, 100 * time.Millisecond
 
 // Call sends a request to the owner of the key's shard and returns the reply of its handler; see
 // [Shard.Handle]. The reply's Peer is the owner. Any node can call, with or without a worker.
 //
-// Call blocks until the reply arrives, or until ctx or the node ends. While the shard moves, has no
-// owner, or its owner cannot be reached, it waits, also with transport.FailFast. It sends a request
-// again only if it certainly did not run, so a handler runs at most once. If an owner fails after
-// the request was sent, the outcome is Unknown. [Do] retries then.
+// Call blocks until the reply arrives, or until ctx or the node ends. It waits while the shard
+// moves, has no owner, or has an unreachable owner, even with transport.FailFast. It sends a
+// request again only if the request certainly did not run, so a handler runs at most once. If an
+// owner fails after the request was sent, the outcome is Unknown. Use [Do] to retry safely in that
+// case.
 //
-// Middleware sees one call on each side, however many attempts it takes: with the subject of the
-// set, the body, and the key in the header [transport.ShardKey].
+// Middleware sees one call on each side, however many attempts it takes. That call has the subject
+// of the set, the body, and the key in the header [transport.ShardKey].
 //
-// Errors: [ErrNoOwner] or [ErrNoWorkers] together with the cause of ctx, if ctx ends while the call
-// waits, and with the failure of the shard if the workers report one; [ErrCount]; [ErrInvalid];
-// and the errors of kith's Node.Request.
+// If ctx ends while the call waits, the error matches [ErrNoOwner] or [ErrNoWorkers], and the cause
+// of ctx. Its text includes the shard's failure, if the workers report one. The other errors are
+// [ErrCount], [ErrInvalid], and the errors of kith's Node.Request.
 func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return call{set: s, index: s.Of(key), key: key}.do(ctx, body, opts)
 }
@@ -123,7 +125,7 @@ func (c *call) send(ctx context.Context, find func(s *Set, index int) (string, e
 	}
 	request.Subject, request.Body = c.set.group, encodeCall(to, c.key, request.Body)
 
-	reply, err = c.set.manager.messages.Attempt(ctx, c.owner, request) // a dead owner does not hold it
+	reply, err = c.set.manager.messages.Attempt(ctx, c.owner, request) // fails at once if the owner is dead
 	return reply, journal.DecodeError(err)
 }
 
@@ -148,7 +150,7 @@ func (c *call) retry(ctx context.Context) (transport.Message, error) {
 	defer m.replica.Listen(c.set.lock(c.index), func() { wakeup.Signal(changed) })()
 
 	backoff := retry.Backoff{Min: minCallPause, Max: maxCallPause}
-	var waiting error // why the call has waited last
+	var waiting error // the reason for the last wait
 	for {
 		reply, err := c.send(ctx, (*Set).readOwner)
 		if waiting != nil && ctx.Err() != nil && outcome.Of(err) == outcome.NotDone {
@@ -208,8 +210,8 @@ func (c *call) expired(ctx context.Context, waiting error) error {
 	return &outcome.Error{Err: fmt.Errorf("%w: %w", waiting, context.Cause(ctx)), Outcome: outcome.NotDone}
 }
 
-// callHead is the size of the beginning of a request: the count and the index in two bytes each,
-// and the length of the key in four, all big-endian. The key and the body follow.
+// callHead is the size of a request's header. The header has the count and the index in two bytes
+// each, and the length of the key in four, all big-endian. The key and the body follow.
 const callHead = 8
 
 func encodeCall(to address, key string, body []byte) []byte {
@@ -238,12 +240,13 @@ func decodeCall(request []byte) (to address, key string, body []byte, err error)
 	return to, string(request[callHead:end]), request[end:], nil
 }
 
-// hasRequestID is a bit of the count that says that the body is that of encodeRequest. No set has
-// such a count, so releases before 0.6.0 refuse the call as not done.
+// hasRequestID is a flag in the header's count. It means that the body was made by encodeRequest.
+// No valid count has this bit, so releases before 0.6.0 refuse the call as not done.
 const hasRequestID = 1 << 15
 
-// requestHead is the size of the beginning of such a body: the milliseconds since the first attempt
-// in four bytes, 0 if this is the first, and the length of the ID in one. The ID and the event follow.
+// requestHead is the size of the header that encodeRequest writes. Four bytes have the milliseconds
+// since the first attempt, or 0 in the first attempt. One byte has the length of the ID. The ID and
+// the event follow.
 const requestHead = 5
 
 func encodeRequest(r journal.Request, event []byte) []byte {

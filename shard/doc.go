@@ -14,8 +14,8 @@
 //
 //	reply, err := tenants.Call(ctx, "acme", body)
 //
-// Most programs need only [Set.Run], [Set.Call] and [Shard]. Skip Manager, Parts and the methods
-// JournalHost and JournalAdmin: they connect the packages of kith.
+// Most programs need only [Set.Run], [Set.Call] and [Shard]. Ignore Manager, Parts and the methods
+// JournalHost and JournalAdmin: only other packages of kith use them.
 //
 // # Ownership
 //
@@ -23,48 +23,56 @@
 // the next owner starts, and each owner has a higher fencing token than the one before. Without a
 // majority of the voters, all shards stop.
 //
-// The oldest worker plans an owner and a successor for each shard, so the end of a session passes
-// all its shards on at once. A wrong or old plan costs balance, never safety.
+// Each call of Run is a worker. The oldest worker plans an owner and a successor for each shard. So
+// when a worker's session ends, the successors take over all its shards at once. A wrong or
+// outdated plan can unbalance the shards, but never gives a shard two owners.
 //
 // # Balance
 //
-// Shards are spread by weight, with the fewest moves. Failing or stuck shards disturb the balance,
-// as do workers that fail, flap, are drained or are full. Unequal weights can cause a few more
-// moves. So do sets with fewer than two shards per worker, on nodes with four sets or more.
+// Shards are spread in proportion to the workers' weights, with the fewest moves. The result can be
+// uneven while shards fail or are stuck, or while workers fail, keep restarting, are drained or are
+// full. Two cases can cause a few extra moves: unequal weights, and small sets. A set is small if
+// it has fewer than two shards per worker, and the nodes run four sets or more.
 //
-// Successors are spread by weight, as far as the loss of one worker or zone still leaves the shards
-// balanced. So if few workers are below their share, they are the successors of most shards. The small
-// sets above also have few successors. [MaxShards] limits what such a worker takes over.
+// Successors are chosen so that the shards stay balanced after the loss of one worker or zone.
+// Within that rule, they are spread by weight. So if only a few workers have less than their share,
+// those workers are the successors of most shards. In small sets, too, a few workers are the
+// successors of all shards. Use [MaxShards] to limit how many shards one worker takes over.
 //
-// A shard that loses its owner waits for the next plan if its successor fails too, if it is
-// suspected of crashes, or if the quota of locks is almost used up.
+// In three cases, a shard that loses its owner must wait for the next plan: its successor has
+// failed too, the shard is suspected of crashing its owners, or the quota of locks is almost used
+// up.
 //
 // # Failures
 //
-// A shard whose function fails goes to another worker. One that keeps failing or killing its owners
-// is quarantined; see [Set.Retry]. A worker whose shards keep failing gets no others, except for a
-// trial. A fault that all workers share makes no node unready. [Set.Status] shows all of that.
+// A shard whose function fails goes to another worker. A shard that keeps failing, or keeps
+// crashing its owners, is quarantined; see [Set.Retry]. A worker whose shards keep failing gets no
+// further shards, except one now and then as a trial. A fault that all workers share does not make
+// any node unready. [Set.Status] shows all of that.
 //
 // # Limits of the quarantine
 //
-// A shard that crashes its process is quarantined after five crashes at the earliest. Each crash must
-// come within 15 minutes of the previous one or, on a single node, within 30 s of the start. Other
-// shards that are suspected of the crashes may wait meanwhile.
+// A shard that crashes its process is quarantined after five crashes at the earliest. Each crash
+// must come within 15 minutes of the previous one or, on a single node, within 30 s of the shard's
+// start. Other shards that are suspected of the crashes may have no owner meanwhile.
 //
 // If workers also die for other reasons, as on spot machines, the shard's owners must die clearly
-// faster than the others. That can take three times as many crashes, and a slower killer may not be
-// found. Neither may several killers on three or four workers. A roll-out that ends workers by Close
-// or a kill counts as such deaths; one by Leave does not.
+// faster than other workers. Detecting that can take three times as many crashes. kith may miss a
+// shard that takes long to crash its owner, or several such shards among only three or four
+// workers. In a roll-out, workers that end by Close or are killed count as deaths. Workers that end
+// by Leave do not.
 //
-// Random kills can still quarantine a sound shard, until its first trial after 15 s. In simulations
-// that happens in up to a tenth of all series of 100 kills, and more often beside a killer.
+// Workers that are killed at random can still get a healthy shard quarantined, until its first
+// trial after 15 s. In simulations, that happens in up to a tenth of all series of 100 kills, and
+// more often if another shard really does crash its owners.
 //
-// Crashes do not count if three or more workers are lost at once and none is left. Nor do they count
-// against a shard that returns errors together with others. If several shards begin to fail together,
-// and no other shard starts well meanwhile, kith assumes a fault that all workers share.
+// Crashes do not count if a set of three or more workers loses all of them at once. Nor do they
+// count against a shard that returns errors while other shards do too. If several shards begin to
+// fail together, and no other shard starts successfully meanwhile, kith assumes a fault that all
+// workers share.
 //
-// An owner that only loses its session counts as dead until it is back, because a shard can stall its
-// process before it kills it.
+// An owner that has only lost its session counts as dead until it returns, because a shard can
+// stall its process before it crashes it.
 //
 // # Two signals
 //

@@ -15,20 +15,22 @@ import (
 )
 
 const (
-	// The pauses after failures of a shard. A function that has run for maxFailurePause resets them.
+	// The limits of the pause after a shard has failed, which grows with each failure. It is reset
+	// once the shard's function has run for maxFailurePause.
 	minFailurePause, maxFailurePause = 100 * time.Millisecond, 30 * time.Second
-	// trialFailures makes a pause long enough for the planner to end a trial in quarantine.
+	// trialFailures is the number of failures that a failed trial of a quarantined shard counts as.
+	// The resulting pause gives the planner time to end the trial.
 	trialFailures = 6
 
-	// slowDrain is when a shard that drains says so in its slot. Most are gone by then, and save
-	// the write.
+	// slowDrain is how long a shard drains before the worker records that in the shard's slot. Most
+	// drains finish earlier, and need no such write.
 	slowDrain = time.Second
 
 	// complaintPause is the least time between two log messages about queues that cannot be entered.
 	complaintPause = 10 * time.Second
 )
 
-// none stands for no position in a queue, and for no shard.
+// none is the position of a slot that is not in a queue. As an index, it means no shard.
 const none = -1
 
 // part is what a localMember knows about one shard.
@@ -39,19 +41,19 @@ type part struct {
 	unlisten func()
 	changed  atomic.Bool // the lock has changed since the part was added
 
-	command *command    // entering or leaving, nil if there is none
-	slot    *queue.Slot // nil if it is not in the queue, or is leaving
+	command *command    // the pending command that enters or leaves the queue, or nil
+	slot    *queue.Slot // nil if this worker is not in the queue, or is leaving it
 
 	ownership
 
 	moving   *time.Timer // not nil while the part counts towards MaxMoves
-	moveEnd  time.Time   // when it does not count any more
+	moveEnd  time.Time   // when the part stops counting towards MaxMoves
 	waiting  bool        // it is in loads.waiting
 	deferred bool        // it is in moves.deferred
 
 	failures int
 	refused  bool      // its last command has failed
-	pauseEnd time.Time // it does not enter the queue before
+	pauseEnd time.Time // the worker does not enter the queue before this time
 }
 
 // ownership is the state of a part while this worker has the shard, and zero otherwise.
@@ -62,28 +64,29 @@ type ownership struct {
 	announced  bool           // the slot's data is written, or being written
 	annotating *command       // the last write of that data, nil before the first
 	draining   bool
-	asked      bool // it drains because it moves, not because its context has ended
+	asked      bool // the drain is for a move, not because the shard's context has ended
 
-	// See progress.
+	// See progress.go for these fields.
 	loaded  time.Time // zero while it loads
-	proven  bool      // it runs well
+	proven  bool      // it has run long enough to count as successful
 	hasTurn bool      // it counts towards MaxLoads
 	failed  bool
 }
 
-// lockView is the queue of a shard's lock, as one worker sees it. Positions are none for slots that
-// are not in the queue.
+// lockView is the queue of a shard's lock, as one worker sees it. A slot that is not in the queue
+// has the position none.
 type lockView struct {
-	self, owner, successor int // positions of this worker's slot, and of the planned workers'
+	self, owner, successor int // positions of this worker and of the planned owner and successor
 	length                 int
-	revoked                bool // this worker's slot
-	holderStarted          bool // the first slot has data
+	revoked                bool // this worker's slot is revoked
+	holderStarted          bool // the first slot has data, so its holder has started the shard
 	usage                  state.Usage
 	time                   uint64 // agreed time of the last change in the cluster
 }
 
-// step takes the next step that brings a shard's queue closer to the plan: first the owner, then the
-// successor. Slots never change their order, so a worker that is in the way leaves and enters again.
+// step takes one step that brings a shard's queue closer to the plan. The goal is a queue with the
+// planned owner first and the successor second. Slots never change their order, so a worker that is
+// in the way leaves the queue and enters it again.
 func (m *localMember) step(index int) {
 	p := m.parts[index]
 	if p == nil {
@@ -99,7 +102,7 @@ func (m *localMember) step(index int) {
 
 	lock, ok := m.viewLock(p)
 	if !ok {
-		return // the session ends, too
+		return // the state is unavailable, so the session is about to end
 	}
 	m.moves.check(p, lock)
 	m.checkQuota(lock.usage)
@@ -114,7 +117,7 @@ func (m *localMember) step(index int) {
 	}
 }
 
-// isPlanned reports whether this worker belongs into the queue of a shard.
+// isPlanned reports whether this worker should be in a shard's queue, as its owner or successor.
 func (m *localMember) isPlanned(index int) bool {
 	owner, successor := m.view.Plan().Of(index)
 	return !m.isLeaving() && (owner == m.id || successor == m.id)
@@ -131,8 +134,8 @@ func (m *localMember) addPart(index int) *part {
 	return p
 }
 
-// collect takes the results of the part's command and function. It returns false while a command is
-// in progress.
+// collect processes the results of the part's command and of the shard's function, if they have
+// finished. It returns false while a command is in progress.
 func (m *localMember) collect(p *part) bool {
 	if c := p.command; c != nil {
 		if !isClosed(c.done) {
@@ -163,7 +166,7 @@ func (m *localMember) collect(p *part) bool {
 	if time.Since(p.started) >= maxFailurePause {
 		p.failures = 0
 	}
-	if p.failed && m.view.Plan().Ledger.IsQuarantined(p.index) { // a trial is one attempt
+	if p.failed && m.view.Plan().Ledger.IsQuarantined(p.index) { // a trial gets only one attempt
 		p.failures = max(p.failures, trialFailures)
 		m.writer.rewrite()
 	}
@@ -232,8 +235,9 @@ func (m *localMember) stepAbsent(p *part, lock lockView) {
 	}
 }
 
-// isTrial reports whether a shard that has failed here is the one of the trial that this worker asks
-// for. The worker's pause has then taken the place of the shard's.
+// isTrial reports whether the plan gives this shard to this worker for the trial that the worker
+// has asked for. The worker has already paused before the trial, so the shard's own pause does not
+// apply.
 func (m *localMember) isTrial(p *part) bool {
 	entry := m.view.Plan().Worker(m.id)
 	return !p.refused && entry.Trial > 0 && entry.Trial == m.progress.verdict.Report.Trial && entry.Tries == p.index
@@ -281,7 +285,7 @@ func (m *localMember) isFull() bool { return m.set.maxShards > 0 && m.owned >= m
 func (m *localMember) stepOwned(p *part, lock lockView) {
 	switch {
 	case p.draining:
-	case lock.revoked || p.shard.ctx.Err() != nil: // so that it is reported if it does not return
+	case lock.revoked || p.shard.ctx.Err() != nil: // drain reports the function if it does not return
 		m.drain(p, lock)
 	case m.isLeaving():
 		if lock.length > 1 || m.hurry {
@@ -289,7 +293,7 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 		}
 	case lock.owner != 1: // the planned owner is not next
 	case m.mayMove():
-		m.moves.begin(p, m.set.drainTimeout+m.set.slowAfter()) // to drain here, and to load there
+		m.moves.begin(p, m.set.drainTimeout+m.set.slowAfter()) // time to drain here and to load on the next owner
 		m.drain(p, lock)
 	default:
 		m.moves.postpone(p)
@@ -301,8 +305,9 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 	}
 }
 
-// annotate writes the data of a shard's slot in the background, after the write before. See
-// moves.check for the effect of a failure.
+// annotate writes the data of a shard's slot in the background, after the previous write has
+// finished. If the write fails, the former owner counts its move as unfinished until it times out;
+// see moves.check.
 func (m *localMember) annotate(p *part, r record.Owner) {
 	slot, before := p.slot, p.annotating
 	p.annotating = m.background(func() {}, func() (*queue.Slot, error) {
@@ -317,7 +322,7 @@ func (m *localMember) enter(p *part) {
 	request := queue.Request{
 		Kind:    statepb.QueueName_LOCK,
 		Queue:   p.lock,
-		Member:  queue.MemberName(m.set.manager.queues.Name(), m.id), // callers find the node here
+		Member:  queue.MemberName(m.set.manager.queues.Name(), m.id), // callers read the owner's node from this name
 		Limit:   1,
 		Private: true,
 	}
@@ -343,7 +348,8 @@ func (m *localMember) leave(p *part) {
 	})
 }
 
-// abandon gives up the slot of a removed part. It waits for a command that may still bring one.
+// abandon gives up the slot of a removed part. It first waits for a pending command, which may
+// still return a slot.
 func (p *part) abandon() {
 	slot := p.slot
 	if c := p.command; c != nil {
@@ -355,14 +361,14 @@ func (p *part) abandon() {
 	}
 }
 
-// own starts the function of a shard whose slot holds.
+// own starts the function of a shard whose lock this worker has just acquired.
 func (m *localMember) own(p *part, lock lockView) {
-	parent := p.slot.Context() // ends before another slot holds (S11)
+	parent := p.slot.Context() // ends before another worker can get the lock (S11)
 	if mutation.Bug(mutation.ShardOutlivesSession) {
 		parent = m.worker.ctx
 	}
 
-	m.moves.end(p) // the shard may have come back
+	m.moves.end(p) // the shard may have returned while it was moving away
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
 	p.started, p.since, p.hasTurn = time.Now(), record.Instant(max(lock.time, m.agreedTime())), true
@@ -379,7 +385,7 @@ func (m *localMember) own(p *part, lock lockView) {
 	m.start(p.shard, &m.table[p.index])
 }
 
-// disown counts the end of an ownership.
+// disown updates the counters and resets the part, after this worker's ownership has ended.
 func (m *localMember) disown(p *part) {
 	if m.isFull() || m.probation.active && m.owned == 1 {
 		m.markParts()

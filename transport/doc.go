@@ -37,17 +37,19 @@
 //
 // # Fleets
 //
-// After [Messenger.SetPeers], a node stays connected to all peers. After [Messenger.SetRoutes] it stays
-// connected to a few hubs, which report handlers and pass on publications. Other connections open when a
-// call needs them and close when they are idle. Package kith chooses the hubs by itself.
+// A fleet is a cluster that is too large for connections between all nodes. After
+// [Messenger.SetPeers], a node stays connected to all peers. After [Messenger.SetRoutes] it stays
+// connected only to a few hubs, which report handlers and relay publications. Other connections
+// open when a call needs them and close when they are idle. Package kith chooses the hubs
+// automatically.
 //
 // # Publications
 //
-// [Messenger.Subscribe] takes a prefix of topics or, with [Exact], one topic.
-// [Messenger.Publish] sends to all subscribers that match, and stores nothing. Queues are
-// limited, at the publisher for each connection and at the subscriber for each subscription. A slow
-// subscriber receives a [LagError] with the number of lost publications, at the place where they are
-// missing. After a broken connection it receives one without a number.
+// [Messenger.Subscribe] takes a prefix of topics or, with [Exact], one topic. [Messenger.Publish]
+// sends to all subscribers that match, and stores nothing. Queues are limited, at the publisher for
+// each connection and at the subscriber for each subscription. Where a slow subscriber has lost
+// publications, it receives a [LagError] with their number instead. After a broken connection, it
+// receives a LagError without a number.
 //
 // # Streams
 //

@@ -30,13 +30,13 @@ func (a *app) agentFlags(f *pflag.FlagSet) {
 	f.StringVar(&a.caFile, "ca-file", "", "use TLS, and trust the certificates in this PEM `file` (default $KITH_CA_FILE)")
 }
 
-// agentAddress is where a command reaches the agent that it asks.
+// agentAddress describes how a command reaches its agent.
 type agentAddress struct {
-	dial, token string // for [client.New]; the token is "" or was read from tokenFile
+	dial, token string // arguments of [client.New]; token is "" or was read from tokenFile
 	caFile      string
 
-	// api and tokenFile are also for programs that the command starts, which may not know unix
-	// sockets. tokenFile is "" if no token is known.
+	// api and tokenFile are also passed to child processes, which may not support unix sockets.
+	// tokenFile is "" if no token is known.
 	api, tokenFile string
 
 	own ownNode // zero unless the command has found the node by itself
@@ -46,7 +46,7 @@ type agentAddress struct {
 func (a agentAddress) env() []string {
 	api := a.api
 	if strings.HasPrefix(api, "https:") && strings.HasPrefix(a.dial, "unix:") {
-		api = a.dial // they may not trust the certificate
+		api = a.dial // a child process may not trust the certificate
 	}
 
 	env := []string{"KITH_API=" + api}
@@ -107,8 +107,8 @@ func (a *app) agentAddress() (agentAddress, error) {
 	return found.throughSockets(filter(own, isPrimary))
 }
 
-// at completes the address for a node of this user. A token of the user's choice is sent over TCP,
-// where it has an effect.
+// at completes the address for a node of this user. If the user has chosen a token, the command
+// connects over TCP, because the unix socket ignores tokens.
 func (a agentAddress) at(node ownNode) (_ agentAddress, err error) {
 	a.own, a.dial = node, "unix:"+node.Socket
 	a.api = cmp.Or(node.URL, a.dial)
@@ -129,8 +129,9 @@ func (a agentAddress) at(node ownNode) (_ agentAddress, err error) {
 	return a, err
 }
 
-// throughSockets completes an address that the user has given. The nodes of this user are reached
-// at their unix sockets: another program may use the address when the node has ended.
+// throughSockets completes an address that the user has given. It replaces the addresses of this
+// user's nodes with their unix sockets, because another program may have taken the TCP address of a
+// node that has stopped.
 func (a agentAddress) throughSockets(own []ownNode) (_ agentAddress, err error) {
 	addresses := strings.Split(a.api, ",")
 	sockets, ownToken := 0, ""
@@ -155,7 +156,8 @@ func (a agentAddress) throughSockets(own []ownNode) (_ agentAddress, err error) 
 	return a, err
 }
 
-// nodeAt returns the node whose socket stands for an address.
+// nodeAt returns the node of this user that listens at address, if the command should use that
+// node's socket instead.
 func nodeAt(own []ownNode, address string) (ownNode, bool) {
 	found := filter(own, func(o ownNode) bool { return o.listensAt(address) && o.Socket != "" })
 	if i := slices.IndexFunc(found, ownNode.runs); i >= 0 {
@@ -178,8 +180,8 @@ func existing(path string) (string, error) {
 	return path, err
 }
 
-// client returns a client for the agent. It has the ID in $KITH_CLIENT_ID, so that lists mark what a script's own
-// kith lock or kith run holds.
+// client returns a client for the agent. It uses the ID in $KITH_CLIENT_ID, so that listings can
+// mark the locks and positions of the kith lock or kith run that has started this script.
 func (a *app) client() (*client.Client, error) {
 	address, err := a.agentAddress()
 	if err != nil {
@@ -233,8 +235,8 @@ func noAgent(err error) bool {
 	return unreachable && !errors.Is(err, client.ErrTLS) && !errors.Is(err, fs.ErrPermission)
 }
 
-// localRemedy says why a command has found no node on this machine. If that is not known, it returns
-// fallback.
+// localRemedy says why a command has found no node on this machine. If the reason is unknown, it
+// returns fallback.
 func (a *app) localRemedy(fallback string) string {
 	if cmp.Or(a.api, a.getenv("KITH_API")) != "" && a.node == "" {
 		return fallback
@@ -242,8 +244,8 @@ func (a *app) localRemedy(fallback string) string {
 	return a.withOtherNodes(cmp.Or(a.withoutAPI(cmp.Or(a.node, a.getenv("KITH_NODE"))), a.unreadable(), fallback))
 }
 
-// explainNoAgent returns the text of an error. If nothing has answered and this machine shows why,
-// that replaces the advice to start an agent.
+// explainNoAgent returns the text of an error. If no agent has answered, and the reason can be
+// found on this machine, that reason replaces the general advice to start an agent.
 func (a *app) explainNoAgent(err error) string {
 	text := phrase.Error(err)
 	failed, ok := errors.AsType[*outcome.Error](err)

@@ -15,10 +15,11 @@ const (
 	// listedHubs is how many peers of the list, in the order of their PIDs, are hubs. It is the
 	// usual maximum of voters, so that a cluster of voters alone is a full mesh.
 	listedHubs = 5
-	// runningHubs is the number of hubs below which other nodes stand in for those that are gone.
-	// One restart must not move the connections of a fleet.
+	// runningHubs is the minimum number of running hubs. If fewer run, other nodes stand in for the
+	// missing ones. It is lower than listedHubs, so that restarting one hub does not make all nodes
+	// reconnect.
 	runningHubs = 2
-	// hubFeature is the feature level from which nodes do without a full mesh.
+	// hubFeature is the first feature level whose nodes do not need a full mesh.
 	hubFeature = 2
 )
 
@@ -40,9 +41,10 @@ func (n node) needsMesh() bool { return n.member.Version != "" && n.member.Featu
 
 // routes returns the routes to all peers and running observers, this node included.
 //
-// The hubs follow from the agreed list alone, by the same rule as in release 0.4.0. Stand-ins
-// follow from gossip, because they are needed when there is no majority to change the list. Nodes
-// can disagree about them, so they carry publications only if no hub of the list is connected.
+// The regular hubs depend only on the agreed list, by the same rule as in release 0.4.0. Stand-ins
+// are chosen from gossip, because they are needed when there is no majority to change the list.
+// Nodes can disagree about the stand-ins, so a stand-in relays publications only if no regular hub
+// is connected.
 func routes(list *peers.Peers, members []membership.Member) []transport.Route {
 	byName := make(map[string]membership.Member, len(members))
 	for _, m := range members {
@@ -60,7 +62,8 @@ func routes(list *peers.Peers, members []membership.Member) []transport.Route {
 		hubs = len(all)
 	}
 
-	// A node that sees no other one learns nothing about the hubs from that.
+	// If this node sees no other node running, it may be cut off or just starting. So it chooses no
+	// stand-ins.
 	missing := min(max(hubs, 1), runningHubs)
 	if !slices.ContainsFunc(all, func(n node) bool { return n.runs() && !n.member.Local }) {
 		missing = 0
@@ -101,8 +104,8 @@ func listedNodes(list *peers.Peers, members map[string]membership.Member) (nodes
 	return nodes
 }
 
-// observerNodes returns the running observers that have a message port, the oldest first: it is the
-// least likely to be stopped.
+// observerNodes returns the running observers that have a message port. The oldest comes first,
+// because it is the least likely to be stopped.
 func observerNodes(members map[string]membership.Member) (nodes []node) {
 	for _, m := range members {
 		if m.Observer && isRunning(m) && m.MessagePort != 0 {

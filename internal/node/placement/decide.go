@@ -16,7 +16,7 @@ const (
 	Stay     Verdict = "stay"      // no address changes
 	Clone    Verdict = "clone"     // the entry belongs to another process, which runs
 	List     Verdict = "list"      // the address is free
-	Refuse   Verdict = "refuse"    // the address is taken, and the node can neither wait nor take another
+	Refuse   Verdict = "refuse"    // the address is taken, and the node can neither wait nor use another port
 	NextPort Verdict = "next port" // the occupant keeps its port
 	Vacate   Verdict = "vacate"    // the occupant gets a placeholder
 	Swap     Verdict = "swap"      // the occupant moves in the same edit
@@ -36,10 +36,10 @@ type Decision struct {
 
 	own      *peers.Peer // nil for a new node
 	occupant *peers.Peer // nil if the address is free
-	partners []Request   // of a swap
+	partners []Request   // the requests of the other nodes in a swap
 }
 
-// Decide applies the table in the package's documentation. It changes neither argument.
+// Decide applies the rules in the package's documentation. It changes neither argument.
 func Decide(r Request, f Facts) Decision {
 	own, wanted := r.entries(f.List)
 	d := Decision{Request: r, own: own}
@@ -63,7 +63,8 @@ func Decide(r Request, f Facts) Decision {
 		return d.with(Refuse)
 	}
 
-	// A node with an open port never waits for an operator: the cluster may be short of a voter meanwhile.
+	// A node with an open port never has to wait for an operator, because the cluster may need it
+	// as a voter.
 	open := r.ChoosesPort(own)
 	switch runs, probe := f.runs(d.occupant, 0); {
 	case probe != nil:
@@ -106,7 +107,7 @@ func (d Decision) swapOrWait(f Facts) Decision {
 	return d.with(Swap)
 }
 
-// insists reports whether the node has a claim to an address whose occupant does not run.
+// insists reports whether the node may get the address if its occupant does not run.
 func (d Decision) insists() bool { return d.own != nil || d.Request.KeepPort }
 
 func (d Decision) with(v Verdict) Decision {

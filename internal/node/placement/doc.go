@@ -1,48 +1,71 @@
 // Package placement decides which node gets which address in the peers list (S23). A member calls
-// [Decide] for each request to join or to move. The result is a verdict, or a probe that must come first.
+// [Decide] for each request to join or to move. The result is a verdict, or a probe that the member
+// must run before it calls Decide again.
 //
-// An address is a host and a port. A placeholder, such as 0.0.0.1 or 100::1, stands for none.
+// # Terms
 //
-// A node is new unless the list has its name. It asks for its present host, and for the port that it
-// states, else that of its entry, else that of the member. Its port is open if it states none, does not
-// run yet, and is new or listed at a placeholder. An open port skips the ports of other entries on that
-// host, unless the node has KeepPort and is not on loopback: its seeds lead to no other port.
+//   - An address is a host and a port.
+//   - A placeholder, such as 0.0.0.1 or 100::1, is the host of an entry that has lost its address.
+//   - A node is new if the list does not have its name.
+//   - The occupant is another entry that has the address that the node asks for.
+//   - A probe checks whether an entry's node answers at its listed address. Placeholders are not
+//     probed.
+//   - A clone is a process that asks for an entry whose node still runs at the listed address. If
+//     the asking process itself answers there, it is not a clone.
 //
-// The occupant is another entry with the resulting address. The first row that applies is the verdict:
+// A node asks for its current host. It asks for the port that it states, else for the port of its
+// entry, else for the port of the member that it asks.
 //
-//	if                                                      verdict   the node
-//	the node has that address, or was removed while it ran  Stay      gets no new address
-//	another process runs at its own entry (probe)           Clone     is refused
-//	there is no occupant                                    List      gets the address
-//	the node is new, and lacks KeepPort                     Refuse    is refused
-//	the occupant runs (probe), and the port is open         NextPort  gets the next free port
-//	the occupant runs                                       Refuse    is refused
-//	the port is open, the occupant is a member,             Vacate    gets the address, and advice;
-//	  and the list only records addresses                             the occupant gets a placeholder
-//	the port is open                                        NextPort  gets the next free port, and advice
-//	the node is listed, keeps its name, and waiting         Swap      gets the address, and those nodes
-//	  requests free the address (probes)                              get theirs
-//	otherwise                                               Wait      is told to ask again
+// A node's port is open if the member may choose it. That requires that the node states no port, is
+// not running yet, and is new or listed at a placeholder. For an open port, the member skips the
+// ports of other entries on that host. It does not skip them if the request has KeepPort and the
+// host is not loopback, because the addresses in the node's Config.Join lead only to that one port.
 //
-// A probe asks whether an entry's node answers at its listed address. A placeholder is not probed. The
-// process that has asked to move an entry is no clone, even if it answers there.
+// # Verdicts
 //
-// Waiting requests free an address if the occupant has one, and so has the occupant of the address
-// that it wants, and so on, up to a free address or the asking node's own. Each of these entries is
-// probed in turn for a clone, the first one for the second time. A missing request, a clone or a
-// circle ends the search.
+// The first rule that applies gives the verdict:
 //
-// A request is [Waiting] after Wait or Swap, until it is more than 30 s old or its node gets Stay. One that
-// renames an entry never is. A new name alone is no move: the verdict is Stay, and the entry gets the name.
+//  1. Stay, if the node already has that address, or was removed while it ran. No address changes.
+//     A node that only changes its name also gets Stay, and its entry gets the new name.
+//  2. Clone, if a probe finds another process at the node's own entry. The node is refused.
+//  3. List, if there is no occupant. The node gets the address.
+//  4. Refuse, if the node is new and the request does not have KeepPort.
+//  5. If a probe finds that the occupant runs: NextPort if the port is open, and otherwise Refuse.
+//     With NextPort, the node gets the next free port.
+//  6. Vacate, if the port is open, the occupant is a member, and no file, server or program states
+//     the list's addresses. The node gets the address, and the occupant gets a placeholder.
+//     Otherwise NextPort, if the port is open. In both cases the reply advises the operator how to
+//     remove the occupant.
+//  7. Swap, if the node is listed and keeps its name, and waiting requests free the address. All
+//     these nodes get their addresses in one edit.
+//  8. Wait, in all other cases. The node is told to ask again.
 //
-// A clone that starts from an earlier run's state (HasRun) and keeps its name gets no error, if its address
-// is free. It would start with its last list, and could pass for a restart of the original. So it gets a
-// private list with its own address, at which gossip refuses it. A clone that runs already is refused.
+// # Swaps
 //
-// The list can change between the verdict and the edit. If the address is free by then, the node gets it.
-// If another entry has taken it after List, a new node without KeepPort skips to the next port or, if it
-// states its port, is refused. Other nodes are told to ask again. Only an occupant that was probed gets
-// a placeholder, and a swap leaves out the nodes that were removed.
+// After Wait or Swap, the member remembers the request as [Waiting], for 30 s or until its node
+// gets Stay. It does not remember a request that renames an entry.
+//
+// To find a swap, Decide follows a chain: the occupant has a waiting request for another address,
+// the occupant of that address has one too, and so on. The swap succeeds if the chain ends at a
+// free address, or at the asking node's own. Decide probes each entry of the chain for a clone, so
+// it probes the first occupant a second time. The swap fails if a request is missing, if there is a
+// clone, or if the chain runs in a circle.
+//
+// # Clones with state
+//
+// One kind of clone gets no error: a clone that starts from the state of an earlier run (HasRun),
+// keeps its name, and asks for a free address. After an error it would start with its last list,
+// and other nodes could mistake it for a restart of the original. So the member sends it a list
+// with the clone's own address, without committing that list. Gossip then refuses the clone at that
+// address. A clone that is already running gets the error.
+//
+// # Concurrent edits
+//
+// The list can change between the verdict and the edit. If the address is free by then, the node
+// gets it. If another entry has taken it after the verdict List, a new node without KeepPort gets
+// the next port, or is refused if it has stated its port. Other nodes are told to ask again. Only
+// an occupant that was probed gets a placeholder, and a swap leaves out nodes that were removed in
+// the meantime.
 //
 // The scripts in testdata are the specification. Nothing here blocks, reads a clock, or is safe for
 // concurrent use.

@@ -21,7 +21,8 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// answerJoin serves a request to join. It blocks until a majority has agreed, or the time is over.
+// answerJoin serves a request to join. It blocks until a majority has agreed, or the request times
+// out.
 func (n *Node) answerJoin(ctx context.Context, hello link.Hello, conn net.Conn, question []byte) []byte {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, listing.JoinTimeout, peerlist.JoinHops)
 	defer cancel()
@@ -35,12 +36,13 @@ func (n *Node) answerJoin(ctx context.Context, hello link.Hello, conn net.Conn, 
 		reply = n.join(ctx, hello, address.Addr(), connlimit.Host(conn.LocalAddr().String()), request)
 	}
 
-	answer, _ := json.Marshal(reply) // the list came from JSON
+	answer, _ := json.Marshal(reply) // cannot fail: the list was decoded from JSON
 	return answer
 }
 
-// discoveryReport lets the other nodes of a discovered list start. This node may have read that
-// from a file by now, which it has written itself. The report is zero once it knows of a cluster.
+// discoveryReport returns this node's peers list for nodes that are still in discovery
+// (Config.Expect), so that they can start with the same list. This node may by now have read the
+// list from a file that it wrote itself. The report is zero once this node knows of a cluster.
 func (n *Node) discoveryReport() discovery.Report {
 	phase := n.bootstrap.State().Phase
 	if !n.cfg.Expected || n.cfg.Join || n.cfg.NoBootstrap || phase != bootstrap.Waiting && phase != bootstrap.Promised {
@@ -64,8 +66,9 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, 
 	case via == nil:
 		return peerlist.Reject(false, "%s was removed from the cluster: join through another member", n.cfg.Name)
 	case replica == nil:
-		// A node that has run before starts with its state if it gets no answer (S1). Earlier releases
-		// show that only by their former address.
+		// If the caller has run before, it starts from its own state when no member answers, so
+		// this node must not form another cluster (S1). Earlier releases do not set HasRun; they
+		// state their former address instead.
 		if request.HasRun || hello.Addr.Port() != 0 {
 			n.greeted(hello)
 		}
@@ -87,9 +90,9 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, 
 	})
 }
 
-// template returns the entry from which a new one gets its ports and, on the same machine, its
-// address: this node's, nil if it was removed. The ports of an observer are arbitrary, so it offers
-// those of a peer.
+// template returns the entry from which a joining node gets its default ports and, if it is on the
+// same machine, its address. That is this node's own entry, or nil if this node was removed. An
+// observer's ports are arbitrary, so an observer uses the ports of the first peer instead.
 func (n *Node) template() *peers.Peer {
 	list := n.cfg.Peers()
 	if !n.cfg.Observer {
@@ -102,7 +105,8 @@ func (n *Node) template() *peers.Peer {
 	return self
 }
 
-// listForObserver returns the agreed list, if the cluster takes an observer of this name.
+// listForObserver answers an observer's request to join. It returns the agreed list if the cluster
+// accepts an observer with this name.
 func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, name string) peerlist.JoinReply {
 	list, revision := n.AgreedPeers()
 	if revision == 0 {
@@ -125,8 +129,9 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 	return peerlist.JoinReply{Peers: list}
 }
 
-// enlist asks a member to add this node to the agreed list, if its own file has got its entry back,
-// or if it has addresses to join and was not removed while it ran.
+// enlist asks a member to add this node to the agreed list. It does so in two cases: the node's
+// entry has been restored in its own peers file, or the node has Config.Join and was not removed
+// during this run.
 func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, err error) {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, listing.JoinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()
@@ -156,9 +161,10 @@ func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, e
 	return true, err
 }
 
-// confirmListed sets wasListed if the list has this node after a linearizable read. A removal that
-// the node's last run has proposed can take effect in this run, but not after that read. It blocks
-// until the replica ends, at most.
+// confirmListed sets wasListed if the agreed list contains this node after a linearizable read. The
+// read is needed because the node's previous run may have proposed its own removal. Such a removal
+// can still be committed during this run, but not after the read. confirmListed blocks until the
+// read succeeds or the replica ends.
 func (n *Node) confirmListed(replica *consensus.Replica) {
 	ctx, backoff := replica.Context(), retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
 	for replica.Barrier(ctx) != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/kith-go/kith/internal/timeline"
 )
 
-// runObserver is run for an observer. It follows the cluster that has accepted it, and no other:
-// one that was formed anew would issue the same fencing tokens again.
+// runObserver is the counterpart of run for an observer. An observer follows only the cluster that
+// has accepted it, because a newly formed cluster would issue the same fencing tokens again.
 func (n *Node) runObserver() {
 	first, err := n.findMember()
 	if err != nil {
@@ -45,7 +45,7 @@ func (n *Node) runObserver() {
 // findMember blocks until this node has met a member of its cluster, or is closed.
 func (n *Node) findMember() (link.Identity, error) {
 	select {
-	case other := <-n.firstMet: // by gossip
+	case other := <-n.firstMet: // gossip has already met a member
 		return other, nil
 	default:
 	}
@@ -70,15 +70,15 @@ func (n *Node) findMember() (link.Identity, error) {
 }
 
 const (
-	// seekWidth is how many nodes dialAnyMember tries, seekStagger how long each has before the next
-	// one is dialled too.
+	// seekWidth is how many nodes dialAnyMember tries. seekStagger is how long it waits for an
+	// answer before it also dials the next node.
 	seekWidth   = 8
 	seekStagger = 500 * time.Millisecond
 )
 
-// dialAnyMember connects to a node that may be a member: a listed peer, a node that gossip knows, or
-// one at an address to join. It tries several in random order, and returns the first member of
-// this observer's cluster, else the best other answer.
+// dialAnyMember connects to a node that may be a member: a listed peer, a node that gossip knows,
+// or a node at an address from Config.Join. It tries several in random order, and returns the first
+// member of this observer's cluster. If there is none, it returns the answer with the highest rank.
 func (n *Node) dialAnyMember(ctx context.Context, purpose link.Purpose) (net.Conn, link.Identity, error) {
 	addrs := n.possibleMembers()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
@@ -127,7 +127,7 @@ func (n *Node) dialAnyMember(ctx context.Context, purpose link.Purpose) (net.Con
 	return best.conn, best.other, best.err
 }
 
-// rank orders the nodes that answer an observer by their use to it.
+// rank says how useful a node that has answered is to an observer. Higher is better.
 type rank int
 
 const (
@@ -161,7 +161,7 @@ func (n *Node) possibleMembers() []string {
 	return slices.Compact(addrs)
 }
 
-// Observer is an observer that the replicated state has.
+// Observer is an observer that is registered in the replicated state.
 type Observer struct {
 	Name        string
 	Addr        netip.AddrPort // of its control port
@@ -169,8 +169,8 @@ type Observer struct {
 	Incarnation uint64
 }
 
-// Observers returns the observers in this node's copy of the state, sorted by name; of several with one
-// name, the latest. It does not block.
+// Observers returns the observers in this node's copy of the state, sorted by name. If several have
+// the same name, it returns only the latest. It does not block.
 func (n *Node) Observers() []Observer {
 	replica := n.current()
 	if replica == nil {

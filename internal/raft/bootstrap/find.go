@@ -12,29 +12,30 @@ import (
 type result string
 
 const (
-	joinCluster result = "join" // it exists, and a member has answered
-	formCluster result = "form" // nothing says that it exists
-	waitForMore result = "wait" // it may exist, or the evidence contradicts itself
+	joinCluster result = "join" // the cluster exists, and a member has answered
+	formCluster result = "form" // there is no evidence of a cluster
+	waitForMore result = "wait" // a cluster may exist, or the evidence is contradictory
 )
 
-// finding is what the evidence of a round means.
+// finding is the conclusion from one round, in which the node has asked its peers and contacts.
 type finding struct {
 	result result
-	// members are the answers of the cluster to join.
+	// members are the answers from the members of the cluster to join.
 	members []Event
-	// state describes a wait.
+	// state says what the node is waiting for.
 	state State
 	// seen is the next value of Identity.Seen.
 	seen string
-	// doubts are about the clusters that may not be this node's, by ID. The next round starts with
-	// them.
+	// doubts records, by cluster ID, why a cluster may not be this node's. The next round starts
+	// with these doubts.
 	doubts map[string]doubt
-	// rivals: see rivalry.
+	// rivals has the addresses of other empty nodes that could form a cluster; see rivals.go.
 	rivals map[string]string
 }
 
-// find decides whether this node joins a cluster, may form one, or waits (S1, S20). It is the only
-// function that does, and it has no effects. The node has promised nothing.
+// find decides whether this node joins a cluster, may form one, or waits (S1, S20). No other
+// function makes that decision. find has no side effects. It is called only while the node has not
+// promised to take part in a bootstrap.
 func (r round) find() finding {
 	rivalry := r.weighRivals()
 	f := finding{result: waitForMore, seen: r.id.Seen, doubts: make(map[string]doubt), rivals: rivalry.rivals}
@@ -61,8 +62,9 @@ func (r round) find() finding {
 		f.note(c, d)
 	}
 
-	// A cluster that the list or Join leads to wins over others, which may be left over from before
-	// a restore. Only two live nodes with one name contradict it.
+	// A cluster that answers at an address from the peers list or from Join takes precedence. Other
+	// clusters may be left over from before a restore. They block the join only if two live nodes
+	// have the same name.
 	best := bestAnswered(trusted)
 	if len(best) > 0 && best[0].source() <= Named {
 		contested = slices.DeleteFunc(contested, func(c *claim) bool { return len(r.twins(c)) == 0 })
@@ -86,8 +88,8 @@ func (r round) find() finding {
 	return f
 }
 
-// note updates the cluster that this node has met. A cluster that has turned out to be another
-// one's does not count.
+// note updates f.seen, the cluster that this node has met and that keeps it from forming another.
+// It forgets a cluster that has turned out not to be this node's.
 func (f *finding) note(c *claim, d doubt) {
 	switch another := d.twin || d.foreign; {
 	case another && f.seen == c.clusterID:
@@ -102,8 +104,8 @@ func (f finding) join(c *claim) finding {
 	return f
 }
 
-// bestAnswered returns the clusters whose members have answered at listed addresses, else at
-// addresses to join, else anywhere.
+// bestAnswered returns the clusters with the most trusted answers. It prefers members that have
+// answered at an address from the peers list, then at an address from Join, then at any other.
 func bestAnswered(claims []*claim) []*claim {
 	for _, worst := range []Source{Listed, Named, Caller} {
 		best := slices.DeleteFunc(slices.Clone(claims), func(c *claim) bool { return len(c.members) == 0 || c.source() > worst })
@@ -117,7 +119,8 @@ func bestAnswered(claims []*claim) []*claim {
 // maxReasons bounds the peers that a contradiction names for each cluster.
 const maxReasons = 5
 
-// contradiction describes clusters that expect this node and do not fit its list.
+// contradiction returns the state for clusters that expect this node as a member, but do not match
+// its peers list.
 func (r round) contradiction(claims []*claim, doubts map[string]doubt) State {
 	s := State{Phase: Waiting}
 	for _, c := range claims {
@@ -131,7 +134,7 @@ func (r round) contradiction(claims []*claim, doubts map[string]doubt) State {
 	return s
 }
 
-// conflict describes several clusters with equal evidence.
+// conflict returns the state for a node that has equally good evidence for several clusters.
 func conflict(claims []*claim) State {
 	s := State{Phase: Waiting, Err: ErrConflict}
 	for _, c := range claims {
@@ -149,7 +152,8 @@ func conflict(claims []*claim) State {
 	return s
 }
 
-// withoutMember describes a node that only an existing cluster can take, if no member answers.
+// withoutMember returns the state for a node that may only join an existing cluster, while no
+// member answers.
 func (r round) withoutMember(seen string) State {
 	s := State{Phase: Joining, ClusterID: seen}
 	errs := r.failures()
@@ -175,7 +179,8 @@ func (r round) withoutMember(seen string) State {
 	return s
 }
 
-// failures returns why peers and contacts other than callers have not answered, by name.
+// failures returns, by name, why peers and contacts have not answered. It leaves out nodes that
+// this node knows only because they have dialled it.
 func (r round) failures() map[string]error {
 	errs := make(map[string]error)
 	for _, e := range r.contacts {
@@ -187,8 +192,9 @@ func (r round) failures() map[string]error {
 	return errs
 }
 
-// objections returns the nodes to wait for before this one helps to form a cluster, although it has
-// met none. unanswered are the clusters that have only dialled it.
+// objections returns the nodes that this node must wait for before it helps to form a cluster, even
+// though no member of a cluster has answered. unanswered are the clusters whose nodes have dialled
+// this node, but have not answered its questions.
 func (r round) objections(unanswered []*claim) (all []Wait) {
 	if r.evidence.listening(r.now) {
 		all = append(all, Wait{r.id.Name, listening})
@@ -206,10 +212,12 @@ func (r round) objections(unanswered []*claim) (all []Wait) {
 	return r.lastObjections()
 }
 
-// lastObjections returns the nodes to wait for before this one creates a record, after all listed
-// peers were asked: those that run release 0.2.0 or know of a cluster and, if this node is the only
-// voter, those that are silent or lead to another node of its name. Any of them may have the vote by
-// now.
+// lastObjections is the last check before this node creates the record of a new cluster, after it
+// has asked all listed peers. It returns the nodes to wait for:
+//
+//   - nodes that run release 0.2.0, or know of a cluster;
+//   - if this node is the only voter, also peers that are silent, or whose lists lead to another
+//     node with this node's name. Any of those may be the voter of an existing cluster by now.
 func (r round) lastObjections() (all []Wait) {
 	errs := r.failures()
 	for _, name := range slices.Sorted(maps.Keys(errs)) {
@@ -247,15 +255,15 @@ func (r round) lastObjections() (all []Wait) {
 	return all
 }
 
-// yields reports whether a node that has formed a cluster alone must stop serving it, because the
-// cluster of a caller is older and lists it (S1). The round has the caller's answer, if there is
-// one.
+// yields reports whether a node that has formed a cluster alone must stop serving it (S1). That is
+// the case if the node that has dialled it belongs to an older cluster, which lists this node. The
+// round has that node's answer, if there is one.
 func (r round) yields(dial Event) bool {
 	claims := r.claims()
 	i := slices.IndexFunc(claims, func(c *claim) bool { return c.clusterID == dial.ClusterID && len(c.members) > 0 })
 
-	// A cluster that has a member of this name is the older one whatever the clocks say, since this
-	// state directory has never belonged to it.
+	// If the other cluster has a member with this node's name, it is the older one, whatever the
+	// clocks say: that member must have had an earlier state directory.
 	hasMember := dial.Kind == MemberDialed
 	if i < 0 {
 		return hasMember && !r.plan.lists(dial.Name)

@@ -6,11 +6,11 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 )
 
-// agreedClock estimates agreed time (S17): the latest one that was heard, advanced by this node's
-// own clock. A leader proposes what its estimate shows, so a change of leader costs no time.
+// agreedClock estimates agreed time (S17): the latest time that this node has heard, advanced by
+// its own clock. See leader_time.go for an overview.
 type agreedClock struct {
 	base  uint64        // agreed time, in milliseconds
-	at    time.Duration // the clock at base
+	at    time.Duration // this node's clock at the moment of base
 	heard uint64        // the last agreed time that was applied, or that a leader has stated
 	term  uint64        // of the last leader whose time was adopted; see leader_time.go
 }
@@ -19,8 +19,9 @@ func (c *agreedClock) now(clock time.Duration) uint64 {
 	return c.base + uint64(max(0, clock-c.at)/time.Millisecond)
 }
 
-// update takes the time of an applied entry or of a snapshot. It ignores an old time, which comes
-// from an entry that arrived late, unless different clock rates can be the reason (S11).
+// update takes the time of an applied entry or of a snapshot. It ignores a time that is behind the
+// estimate, because that entry has arrived late. But if clock drift can explain the difference, it
+// steps back (S11).
 func (c *agreedClock) update(agreed uint64, clock time.Duration) {
 	if agreed == c.heard {
 		return
@@ -36,8 +37,8 @@ func drift(elapsed time.Duration) time.Duration {
 	return time.Duration(max(0, float64(elapsed)*2*session.ClockError))
 }
 
-// readClock is the agreedClock by which reads show TTLs. It begins again with the first time of each
-// term, because a leader that has restarted has not counted the outage, and this node may have.
+// readClock is the estimate from which reads compute remaining TTLs. It starts over with the first
+// new time of each term: this node may have counted an outage that a restarted leader has not.
 type readClock struct {
 	agreedClock
 	term uint64 // 0 before the first state
@@ -51,7 +52,8 @@ func (c *readClock) follow(agreed, term uint64, clock time.Duration) {
 	c.update(agreed, clock)
 }
 
-// attachReadClock gives the readers of a new state the time. mu is held, unless there are none yet.
+// attachReadClock connects a new state machine to the read clock. The caller holds mu, unless the
+// state has no readers yet.
 func (c *core) attachReadClock() {
 	c.readClock.follow(c.machine.Time(), c.machine.Term(), c.clock())
 	c.machine.EstimateTimeWith(func() uint64 { return c.readClock.now(c.clock()) })
@@ -61,13 +63,14 @@ func (c *core) attachReadClock() {
 // agreed time.
 const minTimeInterval = 10_000
 
-// timeEntryDue reports whether the leader must propose an entry for the sake of agreed time alone:
-// because a key expires, or to record the time, which only the nodes' memory has otherwise. due is
-// when the first key expires, and led is how long this leader has led. Without keys that expire there
-// are no such entries.
+// timeEntryDue reports whether the leader must propose an entry only to advance agreed time.
+// recorded is the time of the last entry, due is when the first key expires, and led is how long
+// this leader has led. The caller does not ask if no key has a TTL.
 //
-// A restart of all nodes loses the time since the last entry. That is at most minTimeInterval, or an
-// eighth of both the key's remaining time and led. So time advances between frequent restarts, too.
+// An entry is needed when a key expires. One is also needed now and then to record the time,
+// because a restart of all nodes loses the time since the last entry. The interval is an eighth of
+// the key's remaining time or of led, whichever is less, but at least minTimeInterval. The limit by
+// led makes time advance even if the cluster restarts often.
 func timeEntryDue(recorded, now, due, led uint64) bool {
 	return due <= now || now-min(now, recorded) >= max(minTimeInterval, min(due-recorded, led)/8)
 }

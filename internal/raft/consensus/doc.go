@@ -18,11 +18,12 @@
 //
 // # The Raft loop
 //
-// The loop decides, and never waits for a disk, a peer or the program. Goroutines put work into the
-// inbox, and a pass takes all of it. The goroutine that has just read a frame, finished a write or
-// seen a tick does the pass itself, unless another one is in a pass (core.tryProcess). Where comments
-// say that something belongs to the Raft loop, they mean the goroutine that holds raftMu. Two
-// workers do the other passes, and one of them at a time writes to the disk, without that mutex.
+// The loop makes decisions, and never waits for a disk, a peer or the program. It is not one fixed
+// goroutine. Goroutines put work into the inbox, and a pass of the loop processes all of that work
+// while holding raftMu. A goroutine that has just read a frame, finished a write or seen a tick
+// runs the pass itself, unless a pass is already running (core.tryProcess). Two worker goroutines
+// run the remaining passes. They also write to the disk, one at a time and without raftMu. Where
+// comments say that something belongs to the Raft loop, they mean the goroutine that holds raftMu.
 //
 // The mutex core.mu lets other goroutines read the state machine; a writer takes it after raftMu.
 // The inbox, proposals, reads and sessions each have a mutex that is taken last.
@@ -40,13 +41,15 @@
 //	          of the voters, feeds, pacing
 //	observer  connections to the voters, the feed           on observers
 //
-// Each is a type with a file of that name. The core calls only the interface driver, so neither it
-// nor an observer has a path to Raft or the log. A member creates a new leader for each election
-// that it wins, and never resets one. Only the drivers see the core. The parts of a member get the
-// facts (facts.go) and the other nodes (roster.go), and a small interface for the rest.
+// Each part is a type, in a file of the same name. The core reaches the others only through the
+// interface driver, so neither the core nor an observer can touch Raft or the log. A member creates
+// a new leader value for each election that it wins, and never reuses one. Only the drivers see the
+// whole core. The components of a member get only shared facts (facts.go), the list of other nodes
+// (roster.go), and a small interface.
 //
-// Three packages have the decisions that depend on time. Each takes facts and returns what to do, and its
-// documentation is one table. The file of the same name here gathers the facts, and acts:
+// Three packages make the decisions that depend on time. Each takes facts and returns what to do,
+// and its documentation has the rules in a table. For each of them, the file of the same name in
+// this package gathers the facts and carries out the decision:
 //
 //	condition  how this node is doing
 //	election   how long to wait for a leader or a majority, and when to campaign
@@ -68,8 +71,9 @@
 // A node numbers its commands and keeps them as pending proposals until it has applied them itself.
 // It sends them again when the leader or the connection to it changes, and when there is no result
 // in time; the state machine applies each once (S8). Raft does not forward proposals (S7): nodes
-// send batches to the leader, which combines those of all nodes into entries. It adds what only a
-// leader may decide: its term, agreed time, and the sessions that end.
+// send batches to the leader, which combines the batches of all nodes into entries. The leader adds
+// the facts that only it may decide: its term, the agreed time (leader_time.go), and the sessions
+// that end.
 //
 // # Reads
 //
@@ -80,30 +84,34 @@
 //
 // # Slow networks and disks
 //
-// There are two connections to each member: entries and proposals can occupy one of them for
-// seconds, everything else uses the other. A slow disk delays no heartbeat, read or renewal
-// (disk.go). Raft's ticks become longer where a majority answers slowly (heartbeats.go), and messages
-// without an answer are repeated at growing intervals.
+// There are two connections to each member. One carries entries and proposals, which can occupy it
+// for seconds. The other carries everything else. A slow disk delays no heartbeat, read or renewal
+// (disk.go). Raft's ticks become longer where a majority answers slowly (heartbeats.go), and
+// messages without an answer are repeated at growing intervals.
 //
 // # Busy programs
 //
-// A program that keeps its processors busy makes its node late on each hop. Reports carry that delay,
-// and time-outs allow for it (S22, late.go). Sessions stretch (package session). A leader waits for
-// voters that may just have become late, and hands over to one that has time.
+// If the program keeps all processors busy, the node's goroutines wait for a processor whenever a
+// message arrives. Nodes report this scheduling delay to each other, and extend their time-outs by
+// it (S22, late.go). They also stretch the TTLs of their sessions (package session). A leader waits
+// before it steps down, in case the voters have just become busy. A busy leader transfers
+// leadership to a voter that is not busy.
 //
 // # Crashes
 //
-// When a process dies its kernel closes its connections and refuses new ones. Followers that see
-// that of the leader campaign within milliseconds (S15), and the leader ends the
-// sessions of a crashed node at once (S12, crash_detection.go). Only the latter needs proof: a FIN on
-// an idle connection (sentinels.go). Silence waits for time-outs.
+// When a process dies, its kernel closes its connections and refuses new ones. Followers that see
+// this happen to the leader campaign within milliseconds (S15). If it happens to another node, the
+// leader ends that node's sessions at once (S12, crash_detection.go). A needless election is safe,
+// but ending a session needs proof of the crash: a FIN on an idle connection (sentinels.go). A node
+// that merely falls silent is handled by time-outs.
 //
 // # Half failures
 //
-// Voters exchange reports about their links (report.go). The leader
-// forms one verdict for each member (leader.judge), and hands over to a voter that more voters reach.
-// A node finds out by itself whether its disk hangs or no entries arrive. It then renews no
-// session, nor one whose grant it does not apply in time.
+// In a half failure, a node still answers but cannot do its work. Voters exchange reports about
+// their links (report.go). The leader forms one verdict for each member (leader.judge), and
+// transfers leadership to a voter that reaches more voters than it does. Each node detects by
+// itself that its disk hangs or that no entries arrive, and then stops renewing sessions. It also
+// stops renewing a session if it has not applied that session's latest lock grant in time.
 //
 // # Nodes that do not vote
 //

@@ -8,29 +8,31 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// servedFeed is the leader's end of a feed. It belongs to the Raft loop.
+// servedFeed is the leader's end of a feed, the connection on which an observer receives committed
+// entries. It belongs to the Raft loop.
 type servedFeed struct {
 	*feed.Sender
 	conn      *feed.Conn
 	interests interests
 }
 
-// serveFeed returns when the connection has ended.
+// serveFeed starts an observer's feed, and reads the observer's proposals, interests and renewals
+// from the same connection. It blocks until the connection has ended.
 func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 	if s.Feature() < state.ObserverFeature {
-		return ErrNoObservers // its registration would halt members (S9)
+		return ErrNoObservers // members below that level would halt on its registration (S9)
 	}
 
 	f := &servedFeed{Sender: feed.NewSender(s.source, d, request), conn: d}
 	s.inbox.do(func() {
 		if s.lead != s.id {
-			d.Fail(feed.ErrHungUp) // the observer is about to learn who leads
+			d.Fail(feed.ErrHungUp) // the observer will soon learn which node leads
 		}
 		s.member.ifLeading(func(l *leader) { l.startFeed(f, request) })
 	})
 	defer s.inbox.do(func() { s.member.ifLeading(func(l *leader) { l.removeFeed(request.Observer, f) }) })
 
-	d.Silence = 0 // the connection by which it is attached shows whether it lives
+	d.Silence = 0 // no idle limit: the observer's other connection shows whether it is alive
 	return d.ReadAll(func(kind link.Kind, body []byte) error {
 		if kind != link.KindPropose && kind != link.KindInterests && kind != link.KindRenew {
 			return nil

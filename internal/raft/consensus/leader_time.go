@@ -10,17 +10,55 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 )
 
-// A leader that has restarted has not counted the outage, and another member may have. If that
-// member kept its estimate and led later, agreed time would jump ahead, and keys would expire early.
-// So the leader states its time, and members follow it, even backwards (S17). Each append and each
-// snapshot has the time, so that no member has a leader's writes without it. Heartbeats correct the
-// time of a message that has arrived late.
+// # Agreed time
 //
-// A message can wait in a connection until a partition heals, and then looks like the message of a
-// leader that has restarted. So a member steps back only as far as the writes in its log require.
+// Agreed time is the cluster's clock, in milliseconds since the bootstrap (S17). Keys expire by it,
+// and it gives the ages of locks and shards. It does not depend on any wall clock.
+//
+// The leader writes the time into each entry that it proposes. The state machine keeps the highest
+// time that it has applied, so its time never goes back. Between entries, each node keeps an
+// estimate (agreedClock in agreed_time.go): the last time that it has heard, plus what its own
+// monotonic clock has counted since. A leader proposes its estimate, so a new leader continues
+// where the old one stopped. While keys have TTLs, an idle leader proposes entries just to record
+// the time (timeEntryDue).
+//
+// Estimates can disagree after an outage. A node that has restarted resumes from the last time in
+// its log, while a node that kept running has counted the whole outage. Suppose that the restarted
+// node leads first, and the other node later. If the other node had kept its estimate, agreed time
+// would jump ahead, and keys that were written in between would expire early. So the leader states
+// its estimate in each append, snapshot and heartbeat, and in the views that it sends to observers.
+// The other nodes follow it, even backwards.
+//
+// Three methods set the estimate:
+//
+//   - update takes the time of an applied entry or snapshot. Observers always call it. A member
+//     calls it until it has adopted the time of the current term's leader. An established leader
+//     does not call it, or it would lose the time that each commit takes.
+//   - limit only steps back. A member calls it when a new leader sends writes, before the member
+//     has applied an entry of that leader's term. So no member has a leader's writes together with
+//     a later time. Messages without writes cause no step: they may have waited in a connection
+//     until a partition healed, and would look like those of a restarted leader.
+//   - adopt follows the leader's statements once the member has applied an entry of that term.
+//     Observers call it for each view from the leader. The first statement of a term replaces the
+//     estimate. Later ones move it forward if it is behind.
+//
+// Two corrections keep the estimate close to the leader's:
+//
+//   - For late messages. A time that is behind the estimate has usually spent a while in transit,
+//     so update and adopt do not step back to it. That would lengthen TTLs. Likewise, if the first
+//     statement of a term was late, the next heartbeat moves the estimate forward.
+//   - For clock drift. This node's clock may run faster than the leader's. So update does accept a
+//     time that is behind by no more than the possible drift, and adopt subtracts the possible
+//     drift at each statement.
+//
+// An estimate can therefore step back, although the state machine's time does not. Code that
+// subtracts from an estimate must treat a negative result as 0.
+//
+// Reads compute the remaining TTL of a key from a separate estimate, readClock. It follows only the
+// applied entries, and starts over with the first new time of each term.
 
-// leaderTimeField is the protobuf field with that time. Raft's messages do not define it, so raft
-// and releases before 0.11.0 ignore it.
+// leaderTimeField is the number of the protobuf field that carries the leader's estimate. Raft's
+// messages do not define this field, so raft and releases before 0.11.0 ignore it.
 const leaderTimeField protowire.Number = 1000
 
 // addLeaderTime writes this node's estimate into an append, a snapshot or a heartbeat.
@@ -48,7 +86,8 @@ func leaderTime(msg *pb.Message) (uint64, bool) {
 	return agreed, n > 0
 }
 
-// takeLeaderTime follows the time in a message, unless a former leader has sent it.
+// takeLeaderTime adjusts this member's estimate to the time in a message. It ignores messages from
+// a former leader.
 func (m *member) takeLeaderTime(msg *pb.Message) {
 	agreed, ok := leaderTime(msg)
 	if !ok || msg.GetTerm() < m.node.BasicStatus().GetTerm() || mutation.Bug(mutation.KeepOwnTime) {
@@ -60,34 +99,40 @@ func (m *member) takeLeaderTime(msg *pb.Message) {
 	case msg.GetTerm() == m.machine.Term():
 		m.agreedTime.adopt(agreed, msg.GetTerm(), m.clock())
 	case mayHaveWrites(msg):
-		// This log may still have writes that the leader lacks, with TTLs from an earlier time.
+		// This member has not applied an entry of this term yet. Its log may still have writes that
+		// the leader lacks, whose TTLs count from an earlier time. So the estimate must not move
+		// forward.
 		m.agreedTime.limit(agreed, m.clock())
 	}
 
-	// Shards write the time of the status into their records, so it must not wait for the next tick.
+	// Shards copy Status.AgreedTime into their records. After a step back, publish the status at
+	// once instead of at the next tick.
 	if isNew && m.agreedTime.now(m.clock()) < m.status.Load().AgreedTime {
 		m.publish()
 	}
 }
 
-// mayHaveWrites is false for all that a new leader sends to a member that does not answer.
+// mayHaveWrites reports whether msg is a snapshot, or has an entry with data. A new leader sends no
+// such message to a member before that member has answered.
 func mayHaveWrites(msg *pb.Message) bool {
 	hasData := func(e *pb.Entry) bool { return len(e.GetData()) > 0 }
 	return msg.GetType() == pb.MsgSnap || slices.ContainsFunc(msg.GetEntries(), hasData)
 }
 
-// takeLeaderTime follows the time in a leader's own view. An observer that has counted an outage would
-// otherwise add it to the ages of all later locks and shards.
+// takeLeaderTime adjusts this observer's estimate to the time in a view, if the leader itself has
+// sent the view. Otherwise an observer that has counted an outage would add it to the ages of all
+// later locks and shards.
 func (o *observer) takeLeaderTime(from uint64, v view) {
 	if v.Time != 0 && v.Leader == from && v.Term >= o.agreedTime.term {
 		o.agreedTime.adopt(v.Time, v.Term, o.clock())
 	}
 }
 
-// adopt takes the time of a leader whose entries this node applies. The first time of a term counts
-// even if it is a step back. A later one that is behind has arrived late. It takes back only what
-// this node's clock may have gained until the message was sent, so that the estimate is never ahead
-// of the leader.
+// adopt takes the time that a leader has stated, once this node applies that leader's entries. The
+// first time of a term replaces the estimate, even if that is a step back. A later time that is
+// behind the estimate has arrived late, and does not replace it. adopt only subtracts the drift
+// that is possible between the two statements, so that a fast clock never gets ahead of the
+// leader's.
 func (c *agreedClock) adopt(agreed, term uint64, clock time.Duration) {
 	if term != c.term {
 		*c = agreedClock{base: agreed, at: clock, heard: agreed, term: term}

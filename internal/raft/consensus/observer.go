@@ -21,13 +21,13 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// An observer has no Raft node and no log. It applies the committed entries that the
-// leader feeds it (feed.go), and shares all else with members: proposals, reads, sessions and the
-// notifier. Its loop sleeps between pings while it has nothing to wait for.
+// An observer has no Raft node and no log. It applies the committed entries that the leader sends
+// it over a connection called the feed (feed.go). It uses the same code as members for proposals,
+// reads, sessions and notifications. While it is idle, its loop wakes only to ping the voters.
 
 // ObserverConfig is what an observer needs besides Config.
 type ObserverConfig struct {
-	// Addr is its control address, IP:PORT. MessagePort is 0 if it has none.
+	// Addr is the observer's control address, IP:PORT. MessagePort is 0 if it has no message port.
 	Addr        string
 	MessagePort uint16
 	// First is a member of the cluster. The observer gets its first list of voters there.
@@ -45,27 +45,27 @@ type observer struct {
 
 	nextTick *time.Timer
 	began    time.Duration // by the replica's clock
-	busy     bool          // since the last tick
+	busy     bool          // there has been work since the last tick
 	pinged   uint64        // the tick of the last ping
 
 	voters        map[uint64]*voterLink // by Raft ID
-	configuration uint64                // the index of the one that has these voters
+	configuration uint64                // the log index of the configuration that lists these voters
 	search        search
 	// control is the connection to the leader for reads and renewals, nil without one.
 	control atomic.Pointer[feed.Conn]
 
 	feeder *feeder  // the latest leader, nil before the first
-	feed   *inbound // the connection to it, nil without one
+	feed   *inbound // the connection to that leader, nil without one
 	tail   logTail
-	// saturatedUntil is the time, by the replica's clock, until which its link counts as saturated.
+	// saturatedUntil is the time, by the replica's clock, until which isSaturated returns true.
 	saturatedUntil atomic.Int64
 
-	refusal string      // why the cluster does not register it
-	leaving atomic.Bool // it does not register again
+	refusal string      // why the cluster refuses to register this observer
+	leaving atomic.Bool // the observer is leaving, and must not register again
 }
 
-// Observe starts the replica of an observer. Of cfg.Cluster only the ID is used; Self, PID, FS and
-// Dir are not. It does not block.
+// Observe starts the replica of an observer. It uses only the ID of cfg.Cluster, and ignores
+// cfg.Self, cfg.PID, cfg.FS and cfg.Dir. It does not block.
 func Observe(cfg Config, own ObserverConfig) *Replica {
 	cfg.Self, cfg.FS, cfg.Dir = state.ObserverID(rand.Uint64()), nil, ""
 	o := &observer{
@@ -166,7 +166,8 @@ func (o *observer) onTick() {
 	o.publish()
 }
 
-// checkSaturation notes if the feed brings much, and if this observer still lags.
+// checkSaturation marks the link as saturated if the feed delivers a lot of data and this observer
+// still lags behind.
 func (o *observer) checkSaturation() {
 	if o.feed == nil || o.feed.conn.Received.Swap(0) < links.FlowingBytes {
 		return
@@ -178,11 +179,13 @@ func (o *observer) checkSaturation() {
 	}
 }
 
-// isSaturated reports whether the answers to pings may be waiting behind the feed. Then their
-// absence is no reason to hang up, which would end the feed. It does not need raftMu.
+// isSaturated reports whether the feed fills the link, so that the answers to pings may be delayed.
+// Missing answers are then no reason to close a connection, which would end the feed. It does not
+// need raftMu.
 func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUntil.Load() }
 
-// pingVoters pings each voter, and adds a report if this observer cannot use the leader or is late.
+// pingVoters pings each voter. It also sends a report if this observer has no leader, has overdue
+// writes, or has a scheduling delay.
 func (o *observer) pingVoters() {
 	own := o.condition()
 	r := links.Report{Linked: true, Gap: own.Has(condition.Overdue)}
@@ -289,7 +292,8 @@ func (o *observer) publish() {
 	o.setStatus(s)
 }
 
-// completeStatus implements role. An observer's ticks are rare.
+// completeStatus implements role. An idle observer rarely ticks, so it adds the time since the last
+// tick to the agreed time.
 func (o *observer) completeStatus(s *Status) {
 	s.AgreedTime += uint64(time.Since(s.Ticked) / time.Millisecond)
 }

@@ -13,30 +13,34 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// Nodes that do not vote are off the path of a write. They take no part in read rounds. Observers,
-// and learners beyond a few spare ones, are also paced: they get what was committed together, every
-// few ticks, unless one of their callers waits for it. That is so for the entries with their own
-// proposals, for those up to a read index, and for changes that they are interested in
-// (interests.go).
+// Writes and reads never wait for nodes that do not vote. To save work, the leader paces most of
+// these nodes: every few ticks, it sends them the newly committed entries in one batch. All
+// observers are paced, and so are all learners except a few spare ones.
 //
-// Raft makes an append for each learner and entry. Those to a paced learner are held and merged.
+// A paced node gets entries at once if one of its callers waits for them. That applies to entries
+// with the node's own proposals, entries up to one of its read indexes, and changes in which it has
+// announced an interest (interests.go).
+//
+// Raft creates one append for each learner and entry. The leader holds back the appends for a paced
+// learner, and merges them.
 
 const (
-	// spareLearners is how many learners that answer get every entry at once, so that they can take
-	// a vote without delay.
+	// spareLearners is how many responsive learners get every entry at once, so that they can be
+	// promoted without delay.
 	spareLearners = 4
-	// pacedPerTick is the number of paced nodes for each of which the interval grows by a tick.
+	// pacedPerTick sets the interval between batches: one tick, plus one tick for every
+	// pacedPerTick paced nodes.
 	pacedPerTick = 64
 )
 
-// pace is how entries are sent to a learner. It belongs to the Raft loop.
+// pace is the state of pacing for one learner. It belongs to the Raft loop.
 type pace struct {
 	held     *pb.Message // an append that was not sent yet
 	heldSize int64
-	// commit is the highest index that it can know to be committed from the appends that were sent,
-	// and needs the highest that one of its callers waits for.
+	// commit is the highest committed index that the learner can know from the appends sent so far.
+	// needs is the highest index that one of its callers waits for.
 	commit, needs uint64
-	heartbeat     uint64 // tick of the last one, plus 1
+	heartbeat     uint64 // the tick of the last heartbeat plus 1; 0 before the first
 }
 
 // choosePaced decides which learners are paced.
@@ -60,7 +64,7 @@ func (l *leader) choosePaced() {
 	for _, p := range learners {
 		switch {
 		case spare >= spareLearners && p.feature >= state.ObserverFeature:
-			// Members of a lower level announce no interests.
+			// Learners of a lower feature level announce no interests, so they are never paced.
 			paced[p] = true
 		case p.Verdict >= verdict.Lags && !l.settling.isStopping(p.peer):
 			spare++
@@ -86,8 +90,8 @@ func (m *member) isPaced(id uint64) bool {
 	return m.leader != nil && m.leader.followers[id] != nil && m.leader.followers[id].paced
 }
 
-// skipsHeartbeat reports whether a heartbeat is not sent, because its receiver does not vote and
-// has had one recently. Raft sends one to all members for each read round.
+// skipsHeartbeat reports whether to drop a heartbeat, because its receiver does not vote and has
+// had one recently. Raft would otherwise send one to every member for each round of reads.
 func (l *leader) skipsHeartbeat(to *follower) bool {
 	if l.votes(to.GetRaftId()) {
 		return false
@@ -104,14 +108,15 @@ func (l *leader) skipsHeartbeat(to *follower) bool {
 	return false
 }
 
-// hold keeps an append to a paced learner, merged with those before it.
+// hold holds back an append for a paced learner, and merges it with the appends that are already
+// held.
 func (l *leader) hold(to *follower, app *pb.Message) {
 	p := &to.pace
 	if held := p.held; held != nil && held.GetTerm() == app.GetTerm() && lastOf(held) == app.GetIndex() {
 		held.Entries, held.Commit = append(held.Entries, app.GetEntries()...), app.Commit
 	} else {
 		l.sendHeld(to)
-		app.Entries = slices.Clip(app.Entries) // they are part of the log
+		app.Entries = slices.Clip(app.Entries) // the array belongs to the log, so append must copy it
 		p.held = app
 	}
 
@@ -143,7 +148,7 @@ func (l *leader) hurry(node, index uint64) {
 	}
 }
 
-// sendPaced sends the paced nodes what they lack, if that is due. It is called on each tick.
+// sendPaced sends the paced nodes their next batch, if one is due. It is called on each tick.
 func (l *leader) sendPaced() {
 	paced := l.pacedLearners + len(l.feeds)
 	if paced == 0 || l.tick%uint64(1+paced/pacedPerTick) != 0 {

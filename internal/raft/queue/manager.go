@@ -20,20 +20,21 @@ type Manager struct {
 	watches *Watches
 	pending chan struct{}  // has an element for each command in progress
 	wg      sync.WaitGroup // of background goroutines
-	session atomic.Uint64  // of the last slot
+	session atomic.Uint64  // the session of the last slot
 	stop    stopState
 
 	lease       LeaseFunc
 	node        *Manager // runs the commands that outlast a handle; nil for other managers
-	firstNumber uint64   // generated names have the numbers after it
+	firstNumber uint64   // generated names use numbers above this one
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
 	unnamed uint64             // number of slots with generated names
-	named   map[slotName]*Slot // those with names from the caller
+	named   map[slotName]*Slot // slots whose names the caller has chosen
 }
 
-// maxPending is below what a replica accepts, so that thousands of callers wait here instead of failing.
+// maxPending limits the commands in progress. It is below the replica's own limit, so that
+// thousands of callers wait here instead of failing.
 const maxPending = 2048
 
 type queueName struct {
@@ -120,7 +121,8 @@ func (m *Manager) propose(ctx context.Context, cmd *statepb.Command) (*statepb.R
 	return m.replica.Propose(ctx, cmd)
 }
 
-// explain returns the error of a call whose context has ended. If there is no majority, the replica says so.
+// explain returns the error for a call whose context has ended. It asks the replica first, whose
+// error says if there is no majority.
 func (m *Manager) explain(ctx context.Context) error {
 	if err := m.replica.Barrier(ctx); err != nil {
 		return err

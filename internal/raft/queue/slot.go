@@ -21,8 +21,9 @@ type Slot struct {
 	name    slotName
 	late    bool // see Manager.AdmitLate
 
-	// Commands are repeated until commands ends, in goroutines of runner. If they outlast the
-	// manager, closed is closed when its replica's context ends; otherwise it is nil.
+	// The slot retries its commands until the context commands ends. They run in goroutines of
+	// runner. If runner is another manager, the commands can outlast this slot's manager; closed is
+	// then closed when that manager's replica ends. Otherwise closed is nil.
 	commands context.Context
 	runner   *Manager
 	closed   <-chan struct{}
@@ -32,13 +33,15 @@ type Slot struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
-	// entered is closed when the cluster has answered. The next fields are set before.
+	// entered is closed when the cluster has answered the command to enter. The next three fields
+	// are set before that.
 	entered chan struct{}
 	token   uint64
 	result  *statepb.Result
 	err     error
 
-	// ended is closed when the slot is known not to be in the queue. leaveErr is set before: what Leave returns.
+	// ended is closed when the slot is known not to be in the queue. leaveErr, the result of Leave,
+	// is set before that.
 	ended    chan struct{}
 	leaveErr error
 
@@ -46,12 +49,12 @@ type Slot struct {
 	function atomic.Pointer[context.Context] // see BeginFunction; nil without one
 
 	// Guarded by watch.mu.
-	obeyed   func() // ends the report of a revocation; nil before one
+	obeyed   func() // call it when the revoked slot has left; nil unless it was revoked
 	leaving  bool
-	gone     bool   // from the queue
-	look     uint64 // the last one that found the slot
-	position int    // at that time
-	holds    bool   // at that time
+	gone     bool   // the slot is no longer in the queue
+	look     uint64 // the number of the last check of the queue that found the slot
+	position int    // at that check
+	holds    bool   // at that check
 	waits    []*wait
 	held     *heldContext // nil until Held is called
 }
@@ -60,7 +63,7 @@ type Slot struct {
 type wait struct {
 	n      int
 	done   chan struct{} // closed when the slot holds and is among the first n
-	blocks bool          // it was not granted at once, and watch.awaited counts it
+	blocks bool          // the call had to wait, and watch.awaited counts it
 }
 
 // valuesOf is the parent of a slot's context: its lease, with the values of another context.
@@ -90,16 +93,17 @@ func (s *Slot) Member() string { return s.name.member }
 // Session returns the ID of the session that owns the slot.
 func (s *Slot) Session() uint64 { return s.session.ID }
 
-// Context ends when the owner can no longer rely on the slot. The cause is ErrLeft, ErrRevoked, ErrLost or that of the
-// lease's context, and ErrSessionEnded in an orderly stop. It has the values of Enter's context.
+// Context ends when the owner can no longer rely on the slot. The cause is ErrLeft, ErrRevoked,
+// ErrLost, or the cause of the lease's context. In an orderly stop it is ErrSessionEnded. The
+// context has the values of Enter's context.
 func (s *Slot) Context() context.Context { return s.ctx }
 
 func (s *Slot) queue() *statepb.QueueName {
 	return &statepb.QueueName{Kind: s.name.kind, Name: s.name.name}
 }
 
-// Position returns the slot's position in this node's state, where 0 is the head and -1 means that it is not in the
-// queue, and whether it holds and is not revoked.
+// Position returns the slot's position in this node's copy of the state: 0 for the head, and -1 if
+// it is not in the queue. holds reports whether the slot holds and is not revoked.
 func (s *Slot) Position() (position int, holds bool) {
 	position = -1
 	err := s.manager.replica.View(func(m *state.Machine) {
@@ -124,8 +128,8 @@ func (s *Slot) IsAmong(n int) bool {
 	return s.ctx.Err() == nil
 }
 
-// Await blocks until the slot holds and is among the first n, or until ctx or the slot's context ends. It returns the
-// cause of that. The slot stays in the queue in any case.
+// Await blocks until the slot holds and is among the first n. If ctx or the slot's context ends
+// first, it returns that context's cause. The slot stays in the queue in any case.
 func (s *Slot) Await(ctx context.Context, n int) error {
 	w := &wait{n: n, done: make(chan struct{})}
 	s.watch.addWait(s, w)
@@ -144,8 +148,8 @@ func (s *Slot) Await(ctx context.Context, n int) error {
 	return context.Cause(s.ctx)
 }
 
-// Update replaces the slot's data. It blocks until that is committed, or until ctx or the node ends.
-// If the slot is not in the queue any more, the error is the cause of that.
+// Update replaces the slot's data. It blocks until that is committed, or until ctx or the node
+// ends. If the slot is no longer in the queue, the error says why.
 func (s *Slot) Update(ctx context.Context, data []byte) error {
 	const op = "update"
 	r, err := s.manager.propose(ctx, &statepb.Command{Op: &statepb.Command_UpdateSlot{
@@ -212,13 +216,14 @@ func (s *Slot) beginLeaving() bool {
 // background runs a command of the slot.
 func (s *Slot) background(command func()) {
 	if !s.runner.Go(command) {
-		command() // takes no time: the context of commands has ended
+		command() // returns at once, because s.commands has ended
 	}
 }
 
-// IsInterrupted reports whether the slot has a name, and its context has ended only because the
-// lease has. The owner may have continued the slot through another handle then, so do not give it
-// up unless the caller asks for that. After AwaitLease, entering with the name continues it.
+// IsInterrupted reports whether the slot has a name, and its context has ended only because its
+// lease has, while the session continues. The owner may then be using the slot through another
+// handle, so do not give it up unless the caller asks for that. To use the slot again, call
+// AwaitLease, and then enter with the same name.
 func (s *Slot) IsInterrupted() bool {
 	cause := context.Cause(s.lease)
 	named := s.closed == nil
@@ -239,8 +244,8 @@ func (s *Slot) AwaitLease(ctx context.Context) error {
 	return nil
 }
 
-// endIfLeaseEnded forgets a slot whose lease has ended, without leaving the queue. A new slot with
-// the same name can then continue it.
+// endIfLeaseEnded forgets a slot whose lease has ended, without leaving the queue. A new Slot with
+// the same name can then take over its position.
 func (s *Slot) endIfLeaseEnded() {
 	select {
 	case <-s.entered:
@@ -257,8 +262,9 @@ func (s *Slot) isLeaving() bool {
 	return s.leaving
 }
 
-// enter proposes to add the slot. It repeats that until the session ends: a command that was given up could still be
-// committed, after the one that leaves. If the result is lost, it proposes again.
+// enter proposes to add the slot, and proposes again if the result is lost. It keeps trying until
+// the session ends, even if the caller has given up. An abandoned command could otherwise be
+// committed after the command to leave.
 func (s *Slot) enter(cmd *statepb.Enter) {
 	unknown := false // an attempt may have added the slot; the next one then returns it
 	for backoff := commandBackoff; ; {
@@ -301,7 +307,7 @@ func (s *Slot) leave() {
 	for attempt := 1; ; attempt++ {
 		result, err := s.manager.propose(ctx, cmd)
 		if err == nil {
-			if result.Code != statepb.Result_OK && attempt == 1 { // else an earlier attempt has succeeded
+			if result.Code != statepb.Result_OK && attempt == 1 { // in a later attempt, an earlier one has removed the slot
 				s.end(lost(s.watch.lossCause(s)))
 			}
 			s.end(nil)

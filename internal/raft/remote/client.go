@@ -1,9 +1,10 @@
 // Package remote gives programs that are not nodes, such as clients of the HTTP API, sessions
 // and slots in locks and groups.
 //
-// What a program holds belongs to its session, which the cluster knows by the client's ID. Any node can renew it, so
-// a client may move from one node to another. A program in another process counts itself how long
-// it may rely on the session (S11). For holders in this process, a [Handle] does.
+// A program's slots belong to its session, which the cluster finds by the client's ID. Any node can
+// renew the session, so a client may move from one node to another. A program in another process
+// must track for itself how long it may rely on the session (S11). For holders in this process, a
+// [Handle] tracks that.
 package remote
 
 import (
@@ -53,8 +54,9 @@ func FindSession(ctx context.Context, r Replica, client string, id uint64) (stat
 	return found, nil
 }
 
-// Open returns the session of the client. With ttl 0 it opens none, and a session that is being
-// ended counts as none. Otherwise it finishes ending that one, and opens the next.
+// Open returns the session of the client. If ttl is 0, it never opens a session, and treats a
+// session that is being ended as absent. Otherwise it finishes ending such a session, and opens a
+// new one.
 func Open(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
 	return retryAfterEnd(ctx, r, client, ttl, open)
 }
@@ -95,7 +97,8 @@ func existingSession(ctx context.Context, r Replica, client string) (*consensus.
 	return s, err
 }
 
-// hasEnded reports whether this node has applied the end of a session that it has had.
+// hasEnded reports whether a session has ended in this node's copy of the state. That copy must
+// have contained the session before.
 func hasEnded(r Replica, session uint64) bool {
 	exists := true
 	_ = r.View(func(m *state.Machine) { _, exists = m.Session(session) })
@@ -108,9 +111,9 @@ func hasSession(r Replica, client string) (found bool) {
 	return found
 }
 
-// RenewSession has the cluster keep the client's session for its TTL from some moment during
-// the call. It opens a session with this TTL if there is none, unless ttl is 0. It blocks until
-// a majority has confirmed the renewal or ctx ends.
+// RenewSession renews the client's session. The TTL restarts at some moment during the call. If
+// there is no session, it opens one with this TTL, unless ttl is 0. It blocks until a majority has
+// confirmed the renewal or ctx ends.
 func RenewSession(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
 	return retryAfterEnd(ctx, r, client, ttl, renew)
 }
@@ -147,7 +150,7 @@ func NewSharingClient(r Replica, id string, ttl time.Duration, watches *queue.Wa
 	return c
 }
 
-// newClient returns a client whose manager is still missing.
+// newClient returns a client whose field slots the caller must set.
 func newClient(r Replica, id string, ttl time.Duration) *Client {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	return &Client{replica: &clientReplica{Replica: r, id: id, ttl: ttl, ctx: ctx, cancel: cancel}}
@@ -162,9 +165,9 @@ func (c *Client) Close() {
 	c.slots.Close()
 }
 
-// Enter takes a slot for a holder in another process, and waits until it is among the first r.Limit
-// of its queue; 0 does not wait. A wait that fails leaves no slot: it is given up, in the
-// background if necessary, for as long as the session lasts.
+// Enter takes a slot for a holder in another process, and waits until the slot is among the first
+// r.Limit of its queue. If r.Limit is 0, it does not wait. If the wait fails, Enter gives up the
+// slot. That continues in the background if necessary, for as long as the session lasts.
 func (c *Client) Enter(ctx context.Context, r queue.Request) (*queue.Slot, error) {
 	const op = "enter"
 	slot, err := c.slots.Enter(queue.ForRemoteHolder(ctx), op, r)
@@ -200,8 +203,9 @@ type clientReplica struct {
 
 func (r *clientReplica) Context() context.Context { return r.ctx }
 
-// close ends the client's context. It ends that of the session before it returns, so that a holder
-// that reacts to the end of its own context can no longer release a named slot.
+// close ends the client's context. It also ends the session's context before it returns. Otherwise
+// a holder that sees its own context end could still release a named slot, which other handles may
+// be using.
 func (r *clientReplica) close() {
 	r.cancel(outcome.ErrClosed)
 
@@ -224,7 +228,7 @@ func (r *clientReplica) Session(ctx context.Context) (replica.Session, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if s.Context().Err() != nil { // it must not replace its successor
+	if s.Context().Err() != nil { // an ended session must not replace a newer one in r.current
 		return replica.Session{ID: s.ID, Context: s.Context()}, nil
 	}
 	if r.current != s {
@@ -236,7 +240,8 @@ func (r *clientReplica) Session(ctx context.Context) (replica.Session, error) {
 	return r.session, nil
 }
 
-// find returns the session that Session has described, or why it can no longer be used.
+// find returns the consensus session behind a result of Session, or an error if it can no longer be
+// used.
 func (r *clientReplica) find(session replica.Session) (*consensus.Session, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

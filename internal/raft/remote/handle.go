@@ -14,9 +14,9 @@ import (
 // closePatience is how long Close waits for the cluster to record that the handle is closed.
 const closePatience = 500 * time.Millisecond
 
-// Handle is a Client whose slots are held in this process. Their contexts end before others can
-// hold them (S11), and they are separate from those of the client's other handles unless the caller
-// names them. Its methods are safe for concurrent use.
+// Handle is a Client whose slots are held in this process. The context of a slot ends before
+// another slot can take its position (S11). Each handle of a client has its own slots, unless the
+// caller gives them the same name. Its methods are safe for concurrent use.
 type Handle struct {
 	*Client
 	all *Handles
@@ -42,7 +42,7 @@ func (h *Handle) Close() {
 	if l != nil {
 		select {
 		case <-l.ended:
-		case <-time.After(closePatience): // the node goes on
+		case <-time.After(closePatience): // the node keeps trying in the background
 		}
 	}
 }
@@ -93,7 +93,8 @@ func (h *Handle) awaitLease(ctx context.Context, session replica.Session) (conte
 	}
 }
 
-// currentLease returns the lease in a session. It begins one if the latest has ended.
+// currentLease returns the handle's lease in a session. It begins a new lease if the latest one has
+// ended.
 func (h *Handle) currentLease(session replica.Session) (*lease, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -109,7 +110,8 @@ func (h *Handle) currentLease(session replica.Session) (*lease, error) {
 	}
 
 	l := newLease(session.Context, h.replica.Replica, h.all.node, s)
-	// Only the first lease renews, or a loop of attempts would keep the session of a dead client.
+	// Only the first lease in a session renews it. Otherwise a loop of attempts would keep the
+	// session of a dead client alive.
 	if !h.all.start(h, l, !again) {
 		l.cancel(outcome.ErrClosed)
 		return nil, outcome.ErrClosed

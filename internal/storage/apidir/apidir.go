@@ -1,8 +1,10 @@
-// Package apidir has the files with which programs of the same user find the HTTP API of a node.
+// Package apidir manages the files through which programs find the HTTP API of a node that runs as
+// the same user.
 //
-// The socket and the token are in the node's home: its state directory or, if it has none, a run
-// directory. [Scan] searches the parent of the state directories. A node whose state directory is
-// elsewhere leaves a run directory there, too, which only points to its home.
+// The socket and the token are in the node's home. The home is the node's state directory or, if it
+// has none, a temporary run directory. [Scan] searches the default parent of the state directories.
+// A node whose state directory is elsewhere creates a run directory in that parent, which only
+// points to its home.
 //
 // A run directory is locked while its node runs. It is removed when the node ends or, after a
 // crash, by the next node that creates one.
@@ -29,8 +31,8 @@ const (
 	// TokenFile has the token for TCP, if the server has made one.
 	TokenFile = "http.token"
 
-	// urlFile has Entry.URL, and then socketOnly if Entry.SocketOnly is set. Release 0.3.0 writes
-	// and reads only this file.
+	// urlFile contains Entry.URL, followed by socketOnly if Entry.SocketOnly is set. Release 0.3.0
+	// writes and reads only this file.
 	urlFile    = "http.url"
 	socketOnly = "\nsocket only"
 
@@ -55,12 +57,14 @@ type Entry struct {
 	Socket string `json:"socket"`
 	// URL is the address of the API over TCP, "" if there is none.
 	URL string `json:"url,omitempty"`
-	// SocketOnly says that the API requires a token over TCP. Then commands use the socket, also
-	// while the node is down: any user of the machine can take its address, and could answer.
+	// SocketOnly means that the API requires a token over TCP. Commands then use only the socket,
+	// even while the node is down, because any user of the machine could listen on the free TCP
+	// address and pose as the node.
 	SocketOnly bool `json:"socket_only,omitempty"`
 
-	// Secondary is set by [Scan] for nodes whose home is elsewhere, and for those that have neither
-	// a state directory nor a token. Such nodes are often trials beside the real one.
+	// Secondary is set by [Scan] for nodes whose home is elsewhere, and for nodes that have neither
+	// a state directory nor a token. Such nodes are often experiments that run beside the real
+	// node.
 	Secondary bool `json:"-"`
 }
 
@@ -113,7 +117,7 @@ func readHome(dir string) (Entry, error) {
 
 	e, _ := readEntry(dir) // release 0.3.0 has none
 	if e.Home == "" || e.Socket == filepath.Join(e.Home, SocketFile) {
-		e.Socket = filepath.Join(dir, SocketFile) // the directory may be mounted elsewhere for the node
+		e.Socket = filepath.Join(dir, SocketFile) // the node may see this directory under another path, as in a container
 	}
 	e.Home = dir
 	e.URL, e.SocketOnly = strings.CutSuffix(strings.TrimRight(string(text), "\n"), socketOnly)

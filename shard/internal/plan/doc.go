@@ -6,42 +6,50 @@
 //
 // # Which workers a plan has
 //
-// A plan has all members that use the set's count and are not leaving. A new worker on a node that flaps
-// must first stay for [rules.Flaps.Delay]: 2 s after the node's second loss, 4 s after the third. It
-// need not wait if none of the others is good.
+// A plan includes all workers that use the set's count and are not leaving. A node flaps if it
+// keeps losing its workers. A new worker on such a node must first stay for [rules.Flaps.Delay]: 2
+// s after the node's second loss, 4 s after the third. It need not wait if no other worker is in
+// good standing.
 //
 // # When a plan is due
 //
 // The first of these rules that applies decides:
 //
 //  1. Without workers, no plan is due.
-//  2. A set starts if none of its workers is in the present plan. Then no plan is due until it has the
-//     highest MinWorkers of its workers, or as many workers as the last plan. If a worker resumes after a
-//     lost session, that wait ends 5 s after it has joined.
+//  2. If none of the workers is in the current plan, the set is starting. No plan is due until
+//     there are enough workers: the highest MinWorkers that any of them has set, or as many as the
+//     last plan had. If a worker is resuming after a lost session, this wait ends 5 s after it has
+//     joined.
 //  3. If a worker of the plan is gone or leaving, a plan is due at once.
-//  4. A plan is due 300 ms after the first new worker has joined, so that workers that start together
-//     cause one rebalance. Any plan takes in all new workers, however recently they have joined.
-//  5. If a worker of the plan has another standing or zone, or reports other trials, failed shards or slow
-//     loads, a plan is due 50 ms after the last one, plus 30 µs for each shard. A planner that takes over
-//     plans at once.
-//  6. No signal says that a shard in the ledger runs well, so the ledger is reviewed. That is due after 1 s,
-//     plus 150 µs for each shard, while shards fail or are suspects. It is due after 10 s while a death counts
-//     against a shard, which lasts 15 minutes after a single one. It is due after 15 minutes while the ledger
-//     has only closed deaths.
+//  4. A plan is due 300 ms after the first new worker has joined, so that workers that start
+//     together cause one rebalance. Every plan includes all new workers, however recently they have
+//     joined.
+//  5. If a worker's standing or zone has changed, or its report of trials, failed shards or slow
+//     loads, a plan is due 50 ms after the last one, plus 30 µs for each shard. A worker that has
+//     just become the planner plans at once.
+//  6. The plan's ledger records failed shards and the deaths of their owners. No event shows that
+//     such a shard has recovered, so the planner reviews the ledger periodically. While shards fail
+//     or are suspected of crashes, it does so after 1 s, plus 150 µs for each shard. While a death
+//     merely counts against a shard, it does so after 10 s; a single death counts for 15 minutes.
+//     If the ledger has only deaths that no longer count against any shard, it does so after 15
+//     minutes.
 //
-// The times of 5 and 6 count from the last call of Make, even if that has kept the plan. If nodes run late,
-// the 5 s grow by ten scheduling delays and the 300 ms by four. During that extra time the planner wakes
-// at most 500 ms after each call of Decide, since the delay may end.
+// The times in rules 5 and 6 count from the last call of Make, even if that call kept the plan. If
+// nodes are busy, the 5 s of rule 2 grow by ten scheduling delays, and the 300 ms of rule 4 by
+// four. During that extra time, Decide asks to be called again within 500 ms, since the delay may
+// end.
 //
 // # Who gets which shard
 //
-// The good workers share the shards by weight, within their limits and with the fewest moves. Without a
-// good worker, all that are not drained do. [record.Standing] says what the others keep. A shard avoids
-// the workers on which it has failed. Suspects run apart, and a shard in quarantine has an owner only for
-// a trial; see package rules.
+// The workers in good standing share the shards by weight, within their limits and with the fewest
+// moves. If there is no such worker, all workers that are not drained share them. [record.Standing]
+// says which shards the other workers keep. A shard is kept away from workers on which it has
+// failed. Shards that are suspected of crashes run on separate workers, and a quarantined shard has
+// an owner only during a trial; see package rules.
 //
-// Successors are chosen so that the shards are balanced again when a worker or a zone is gone. They are in
-// another zone than the owner, if possible. Where that leaves a choice, it falls on the worker that is the
-// successor of the fewest shards for its weight, so that a loss of several workers is spread, too. A
-// successor stays unless another would be less used even with its shard.
+// Successors are chosen so that the shards are balanced again when a worker or a zone is gone. A
+// successor is in another zone than the owner, if possible. If several workers qualify, the planner
+// picks the one that is the successor of the fewest shards, relative to its weight. That also
+// spreads the shards when several workers are lost. A successor is replaced only if another worker
+// would still be the successor of fewer shards after the change.
 package plan

@@ -1,89 +1,125 @@
-// Package rules decides whether a failure is the fault of a worker, of a shard, or of something that
-// all share. It reads no clock and does no I/O. The scripts in testdata show the rules at work.
+// Package rules decides whether a failure is the fault of a worker, of a shard, or of something
+// that all workers share. It reads no clock and does no I/O. The scripts in testdata show the rules
+// at work.
 //
-// Each worker judges itself with [History.Judge], so these rules also hold under a planner of an older
-// release. The planner judges the shards with [JudgeShards]. [Flaps] and [Probes] judge nodes.
+// Each worker judges itself with [History.Judge], so these rules also hold under a planner of an
+// older release. The planner judges the shards with [JudgeShards]. [Flaps] and [Probes] judge
+// nodes.
+//
+// # Terms
+//
+//   - A shard loads from the start of its function until it is ready for calls.
+//   - A shard runs well once it has loaded, and has then lasted for [History.Proof].
+//   - A worker serves if at least one of its shards runs well. It is good if it is in good standing
+//     with the planner.
+//   - A strike is a failure that counts against a worker.
+//   - A trial is a single attempt that shows whether a failing worker or a quarantined shard has
+//     recovered.
 //
 // # A worker whose shards fail
 //
-// A shard that fails avoids the worker for 10 s. That doubles with each failure in a row, up to 2 minutes.
+// A shard that fails is kept away from that worker for 10 s. The time doubles with each consecutive
+// failure, up to 2 minutes.
 //
-// The shard is also a strike against the worker, unless it is in quarantine or has failed on a worker
-// that serves. Either withdraws an earlier strike too. The worker is failing after three strikes, or
-// after one by its only shard if that had served for less than 30 s. It is good again when no strike is
-// left, or when one shard runs well.
+// The failure is also a strike against the worker, unless the shard is to blame. The shard is to
+// blame if it is in quarantine, or has also failed on another worker that serves. If that turns out
+// later, the strike is withdrawn.
 //
-// A failing worker pauses, and then asks for a trial unless it has a slow load. The pause is 250 ms, and
-// doubles with each failed trial up to a minute. It also lasts ten times as long as the failed load, up
-// to an hour. While no other worker is good, the fault is shared: there are no pauses and no trials, and
-// earlier pauses and comparisons are forgotten.
+// A worker is failing after three strikes. One strike is enough if it comes from the worker's only
+// shard, and that shard had run for less than 30 s after loading. The worker is good again when all
+// strikes are withdrawn, or when one shard runs well.
 //
-// The node of a failing worker becomes unready if the worker has had a pause, and one of its strikes
-// runs well elsewhere. It stays ready while the worker runs another shard, if it works for a client, or
-// if it has worked before and more than half of the workers are failing.
+// A failing worker pauses, and then asks for a trial, unless one of its shards is loading slowly.
+// The pause is 250 ms, and doubles with each failed trial, up to a minute. It also lasts at least
+// ten times as long as the failed load took, up to an hour. While no other worker is good, the
+// fault counts as shared: there are no pauses and no trials, and the worker forgets its earlier
+// pauses and comparisons with other workers.
+//
+// The node of a failing worker becomes unready if the worker has had a pause, and a shard that
+// failed on it runs well on another worker. The node stays ready in three cases: the worker runs
+// another shard, the worker belongs to a client, or the worker has served before and more than half
+// of all workers are failing.
 //
 // # Slow loads
 //
-// A load is slow after the LoadTimeout or, without one, after 20 s. It is compared with the good workers
-// on which the shard has not failed. One of them is faster if it has loaded the same shard in a tenth of
-// the time so far, and has no slow load. A serving worker of release 0.5.0 counts with its slowest load,
-// and at least 10 s.
+// A load is slow after the LoadTimeout or, without one, after 20 s. The worker then compares itself
+// with each good worker on which the shard has not failed. Such a worker is faster if it has loaded
+// the same shard in a tenth of the time that this load has taken so far, and has no slow load
+// itself. A worker of release 0.5.0 reports only its slowest load. If it serves, that time is used
+// instead, but at least 10 s.
 //
-// The load is canceled if such a worker has room, and
+// The load is canceled if one of the compared workers has room for the shard, and either
 //
-//   - it is faster, and the load has taken 10 minutes, or
-//   - there is a LoadTimeout, and it serves or has no shards.
+//   - that worker is faster, and the load has taken 10 minutes, or
+//   - there is a LoadTimeout, and that worker serves or has no shards.
 //
-// A load that is not canceled is a strike, once, if there is a LoadTimeout or a faster worker serves. In
-// the latter case the shard also counts as running well elsewhere. That one strike makes the worker
-// failing unless another of its shards runs well. The time so far counts as that of a failed load.
+// A slow load that is not canceled counts as one strike if there is a LoadTimeout, or if a faster
+// worker serves. In the second case, the shard also counts as running well on another worker. This
+// one strike makes the worker failing, unless another of its shards runs well. The pause is
+// computed as if the load had failed at that moment.
 //
 // # A shard whose owners die
 //
-// A lost worker is a death, unless it returns, or all of three or more workers are lost at once. A death
-// counts against all shards of the worker. If a suspect is among them, it spares those without an earlier
-// death. If the only suspect is on trial, it spares all others.
+// The loss of a worker counts as a death, unless the worker returns, or a set of three or more
+// workers loses all of them at once. A death normally counts against all shards of the worker. A
+// shard then passes through three stages:
 //
-// A shard is a suspect after three deaths on at least two nodes, or after five on one. The suspects of its
-// last death are divided evenly among the workers, into at least two parts. So each death leaves fewer.
+//  1. It is a suspect after three deaths on at least two nodes, or after five deaths on one node.
+//     The planner divides the suspects of a death evenly among the workers, into at least two
+//     groups. So each further death narrows the search.
+//  2. It is accused after two deaths in which it was the worker's only suspect, both before and
+//     after counting that death.
+//  3. It is quarantined at such a death if chance is an unlikely explanation. The planner measures
+//     how often workers die without an accused shard. Either none has died, or the probability of
+//     this shard's deaths at that rate is at most 1 in 100,000. Its deaths then no longer count
+//     against other shards.
 //
-// A shard is accused after two deaths in which it was the worker's only suspect, both before and
-// afterwards. It is quarantined at such a death if no worker has died without an accused shard, or if
-// its own deaths have a probability of at most 1 in 100,000 at the rate of those others. Its deaths then
-// count against no other shard.
+// If a worker dies while it has a suspect, the death does not count against those of its shards
+// that have no earlier death. If its only suspect is a quarantined shard on trial, the death counts
+// against no other shard.
 //
-// A shard is cleared when it has run twice as long as it lasted before either of its last two deaths: at
-// least 5 s, and at most 15 minutes, or 30 s on a single node. After only one death it needs the maximum.
-// A shard that avoids a worker because of an error cannot show that. It is cleared at once if other shards
-// do the same, and otherwise when that time, and at least 30 s, have passed since the death.
+// A shard is cleared of its deaths when it has run long enough: twice as long as it lasted before
+// either of its last two deaths. That time is at least 5 s, and at most 15 minutes, or 30 s on a
+// single node. After only one death, the shard needs the maximum.
+//
+// A shard that is returning errors cannot run that long. If other shards return errors too, it is
+// cleared at once. Otherwise it is cleared when the same time, and at least 30 s, has passed since
+// the last death.
 //
 // # A shard that returns errors
 //
-// Errors count against a shard only while it is compared with another one, which has run for 2 s without
-// a failure. That one must have started no earlier than 2 s before the first error. Any start will do
-// if no second shard has begun to fail within 10 minutes of this one.
+// Errors count against a shard only while there is a healthy shard to compare it with. That shard
+// must have run for 2 s without a failure. It must also have started recently: no earlier than 2 s
+// before the first error. An older shard is enough if no second shard has begun to fail within 10
+// minutes of the first.
 //
-// No error counts while more than half of the shards fail, or 32. An error on a failing worker counts
-// only if that has worked before, and no good worker has room.
+// No error counts while more than half of the shards fail, or while 32 shards fail. An error on a
+// failing worker counts only if that worker has served before, and no good worker has room.
 //
-// A shard is quarantined after three errors that count, the last in an attempt at least 30 s into the
-// comparison. It must have failed on two workers, if there are two. Its errors are forgotten when it has
-// run for twice its longest attempt, and at least 5 s.
+// A shard is quarantined after three errors that count. The last of these attempts must begin at
+// least 30 s after the comparison began. The shard must have failed on two workers, if there are
+// two. Its errors are forgotten when it has run for twice as long as its longest failed attempt,
+// and for at least 5 s.
 //
-// A failure may also mean that no shard can start. So no shard moves if one has failed on two workers, or
-// a good worker with room has yet to try it. That ends when it runs again or is quarantined, when another
-// one starts well, or 5 minutes after its first error unless 32 shards fail.
+// A failure may also mean that no shard can start, for example because a database is down. So all
+// moves are suspended while a failed shard has failed on two workers, or while a good worker with
+// room has yet to try it. Moves resume when that shard runs again or is quarantined, or when
+// another shard starts successfully. They also resume 5 minutes after the first error, unless 32
+// shards are failing.
 //
 // # Quarantine
 //
-// A shard in quarantine has no owner during a pause, and then gets a trial. After a death, the pause is
-// 15 s, and four times as long after each trial that kills. After an error, it is a tenth of the time
-// since the first one, and at least a minute. No pause exceeds an hour, and a retry ends it.
+// A quarantined shard has no owner during a pause, and then gets a trial. After a death, the pause
+// is 15 s, and grows fourfold with each trial in which the owner dies. After an error, the pause is
+// a tenth of the time since the first error, and at least a minute. No pause exceeds an hour, and
+// Set.Retry ends it.
 //
-// Trials take turns of up to a minute, the longest due first. A trial ends the quarantine when it has
-// lasted twice as long as the shard took to fail, and at least 5 s.
+// Trials run one after another, beginning with the shard that has been due longest. The next trial
+// waits at most a minute for the previous one. A trial ends the quarantine when it has lasted twice
+// as long as the shard took to fail, and at least 5 s.
 //
-// Shards that have killed no worker are also due when a worker joins, and are tried there: it may have the
-// fix. When any shard recovers, they are tried together, on the worker chosen for that one. If it dies,
-// they pause for 15 s and take turns again.
+// Shards that were quarantined only for errors get extra trials. When a worker joins, they are
+// tried there, because it may run a fixed version. When any quarantined shard recovers, they are
+// all tried together, on the worker that was chosen for that shard's trial. If that worker dies,
+// they pause for 15 s, and are then tried one at a time again.
 package rules

@@ -1,24 +1,30 @@
-// Package condition decides how this node is doing (S21). A node can be connected and still not work:
-// its disk hangs, entries do not arrive, or its proposals are lost. Each symptom is an age that has
-// reached a limit. In a busy program, the limit grows by scheduling delays (S22): the node's own for a
-// step within it, and those of the voters too for a step through the cluster.
+// Package condition decides how this node is doing (S21). A node can be connected and still not
+// work: its disk hangs, entries do not arrive, or its proposals are lost. The node has a symptom
+// when it has waited for something longer than a limit:
 //
-//	symptom   the age of                       limit            the node then
-//	Hung      the write to the disk            3 s + 3 own      falls silent, renews no session
-//	Stalled   that, or the loop's last work    3 s + 3 own      is unready, serves no observer
-//	Lagging   a missing committed entry        1 s              blames no link for a late answer
-//	Behind    the same                         3 s + 8 delays   is unready
-//	Unfed     that, and the last arrival       3 s + 8 delays   renews no session
-//	Overdue   a write without a result         5 s + 8 delays   is unready, renews behind its writes
-//	Stranded  the loss of its leader           1 s (start: 5 s) reports it, if it has no vote
+//   - Hung: a write to the disk has taken 3 s. The node falls silent, and renews no session.
+//   - Stalled: the node is Hung, or the Raft loop has finished no work for 3 s. The node is not
+//     ready, and serves no observer.
+//   - Lagging: a committed entry has not been applied for 1 s. The node does not blame a link for a
+//     late answer.
+//   - Behind: a committed entry has not been applied for 3 s. The node is not ready.
+//   - Unfed: the node is Behind, and no entries have arrived for 3 s either. It renews no session.
+//   - Overdue: a write has had no result for 5 s. The node is not ready. It sends renewals on the
+//     same connection as its writes, so its sessions end if that connection is broken.
+//   - Stranded: the node has had no leader for 1 s, or for 5 s since its start. If it has no vote,
+//     it reports that to the voters.
 //
-// A far voter becomes Unfed up to 6 s later, because leadership takes longer to move for it.
+// In a busy program, the limits grow with the scheduling delay (S22). Hung and Stalled allow for
+// three of this node's own delays. Behind, Unfed and Overdue depend on the cluster, so they allow
+// for eight delays of this node or the voters. A distant voter becomes Unfed up to 6 s later,
+// because it takes longer to replace a leader over slow links.
 //
-// An overload is not a symptom. A node reports one if results arrive, but its queue has not been empty
-// for 3 s + 8 delays. So does a leader that commits while its oldest proposal has waited that long.
+// An overload is not a symptom. A node reports an overload if results arrive, but its queue has not
+// been empty for 3 s plus eight delays. A leader also reports one if it commits entries while its
+// oldest proposal has waited that long.
 //
-// A node needs no answer and no Raft loop to find these. Package verdict has the leader's view of other
-// members, with words of its own.
+// A node can detect all symptoms without an answer from another node, and even if its Raft loop
+// hangs. The leader's view of other members is in package verdict, which uses different terms.
 package condition
 
 import (
@@ -30,18 +36,20 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Facts are the ages of what a node waits for, each 0 if it does not wait. The zero value is a sound node.
+// Facts say how long a node has been waiting for each thing, 0 if it is not waiting. The zero value
+// is a healthy node.
 type Facts struct {
-	Write      time.Duration // in progress on the disk
-	Loop       time.Duration // since the Raft loop has finished some work
-	Missing    time.Duration // the oldest committed entry that is not applied
-	Arrival    time.Duration // since entries, or their bytes, have arrived
-	Unanswered time.Duration // the oldest write that should have its result
+	Write      time.Duration // for the write to the disk that is in progress
+	Loop       time.Duration // since the Raft loop last finished some work
+	Missing    time.Duration // for the oldest committed entry that is not applied
+	Arrival    time.Duration // since entries, or parts of one, last arrived
+	Unanswered time.Duration // for the result of the oldest pending write
 	Leaderless time.Duration
 	// Starting says that the node has not had a leader yet.
 	Starting bool
 
-	// Own is this node's scheduling delay, and Hop that of one hop between it and the voters.
+	// Own is this node's scheduling delay. Hop is the scheduling delay of one message between this
+	// node and the voters.
 	Own, Hop time.Duration
 	// Repair is timeouts.Repair on a voter, and 0 on other nodes.
 	Repair time.Duration

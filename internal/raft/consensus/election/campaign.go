@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// stagger is the least head start of each voter over the next one: those that campaign at the same
-	// time split the votes.
+	// stagger is the minimum time between the campaigns of two voters. Voters that campaign at the
+	// same time split the vote.
 	stagger = 15 * time.Millisecond
 	// maxCampaigns limits the early campaigns. After them raft's election timeout applies.
 	maxCampaigns = 12
@@ -19,13 +19,14 @@ const (
 // Campaign makes a voter campaign early after a crash of the leader or a split vote (S15). The zero
 // value plans none.
 type Campaign struct {
-	term     uint64 // that has no leader
+	term     uint64 // the term whose leader is missing
 	attempts int
-	// outranked: since its last request for votes or pre-votes, this node has met a better rival.
+	// outranked means that this node has met a better rival since it last asked for votes or
+	// pre-votes.
 	outranked bool
 }
 
-// Standing is where a member stands in an election.
+// Standing is the situation of a member in an election.
 type Standing struct {
 	Term      uint64
 	HasLeader bool
@@ -41,7 +42,8 @@ func (s Standing) headStart() time.Duration { return max(stagger, s.Response) }
 // Plan says what a member does next, and replaces its former plan.
 type Plan struct {
 	Campaign bool // at once
-	// [Campaign.Due] is to be called after Wait and a random part of Jitter, unless Wait is Never.
+	// The caller calls [Campaign.Due] after Wait plus a random part of Jitter, unless Wait is
+	// Never.
 	Wait, Jitter time.Duration
 }
 
@@ -53,7 +55,8 @@ func (c Candidate) CompareLog(other Candidate) int {
 	return cmp.Or(cmp.Compare(c.LastTerm, other.LastTerm), cmp.Compare(c.LastIndex, other.LastIndex))
 }
 
-// LeaderCrashed lets the other voters campaign in the order of their IDs.
+// LeaderCrashed plans this node's campaign. The remaining voters campaign one after another, in the
+// order of their IDs.
 func (c *Campaign) LeaderCrashed(s Standing, v Voters, leader uint64) Plan {
 	others := slices.DeleteFunc(slices.Sorted(slices.Values(v.Incoming)), func(id uint64) bool { return id == leader })
 	rank := slices.Index(others, v.Self)
@@ -63,21 +66,22 @@ func (c *Campaign) LeaderCrashed(s Standing, v Voters, leader uint64) Plan {
 	return c.begin(s, time.Duration(rank)*s.headStart())
 }
 
-// Meet notes a rival that runs for the same term. The one with the newer log is better, and then the one
-// with the lower ID.
+// Meet notes a rival that campaigns for the same term. The candidate with the newer log is the
+// better one. With equal logs, the lower ID wins.
 func (c *Campaign) Meet(self, rival Candidate) {
 	c.outranked = c.outranked || cmp.Or(rival.CompareLog(self), cmp.Compare(self.ID, rival.ID)) > 0
 }
 
-// Split follows Meet if both have voted for themselves. The better one campaigns again, after the time in
-// which one of them could still win: an earlier campaign would depose the winner.
+// Split is called after Meet if both candidates have voted for themselves. The better one campaigns
+// again. It first waits for as long as either could still win, because an earlier campaign would
+// depose the winner.
 func (c *Campaign) Split(s Standing) Plan {
 	if c.outranked {
 		return Plan{Wait: Never}
 	}
 
 	wait := s.headStart()
-	if s.Winnable { // the response may be that of a punctual leader
+	if s.Winnable { // the remaining voters may be slower than the last measured response
 		wait = max(wait, late.RaftRound*s.Hop)
 	}
 	return c.begin(s, wait+stagger)
@@ -94,8 +98,9 @@ func (c *Campaign) begin(s Standing, wait time.Duration) Plan {
 	return Plan{Wait: wait}
 }
 
-// Due campaigns again and again until an election begins: voters that have not noticed the crash ignore
-// the first attempts. The pauses grow, and no attempt interrupts a vote that is being written.
+// Due is called when the wait of a plan is over, and returns the next plan. The node campaigns
+// repeatedly until an election begins, because voters that have not noticed the crash ignore the
+// first attempts. The pauses grow, and no attempt interrupts a vote that is being written.
 func (c *Campaign) Due(s Standing) Plan {
 	switch {
 	case s.Term != c.term, c.attempts >= maxCampaigns, s.HasLeader && c.attempts > 0:

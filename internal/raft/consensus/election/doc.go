@@ -1,34 +1,47 @@
-// Package election decides how long a member waits for a leader or a majority, and when it campaigns
-// (S15, S22). A timeout is 500 ms by default. It grows in whole multiples until the response of a majority
-// is less than two fifths of it. After a lost connection, the response counts twice. Only a response above
-// 1.6 s raises the timeout beyond 4 s. A delay is a scheduling delay.
+// Package election decides how long a member waits for a leader or a majority, and when it
+// campaigns (S15, S22). Below, "delay" means the scheduling delay, and "response" is the time that
+// a majority takes to answer the leader.
 //
-//	a member that                    waits for                                 and then
-//	follows                          1 to 2 × (timeout + 3 delays)             campaigns
-//	follows, with short sessions     a third of the shortest one, unless the   campaigns
-//	                                 voters of an election need longer
-//	has no leader                    as in those rows, longer each time        campaigns again
-//	loses large packets              up to 10 s, if another voter reaches a    campaigns
-//	                                 majority (package consensus checks that)
-//	writes its vote                  its disk                                  goes on
-//	knows of the leader's crash      a response for each voter before it       campaigns, up to 12 times
-//	has split the vote, and is best  a response; 3 delays if other voters      the same
-//	                                 can still decide
-//	leads                            the default timeout, for a majority       falls silent
-//	is silent                        3 s + 3 delays, a request for a           steps down
-//	                                 pre-vote, or a lost connection
+// # The timeout
 //
-// A silent leader goes on as soon as a majority of its present voters has answered. An election needs no
-// late leader if the others are a punctual majority: their delay and fsync are a quarter of its delay at most.
+// The election timeout is 500 ms by default. If the response is slow, the timeout becomes the
+// smallest multiple of that value that exceeds 2.5 responses. After a lost connection, the response
+// counts twice. The timeout exceeds 4 s only if the response exceeds 1.6 s.
 //
-// When the shortest session gets a longer TTL, followers count that 3 s after its commit. By then its
-// holder has renewed with it.
+// If a shorter timeout is configured, the leader sends heartbeats more often, and followers
+// campaign sooner. If a heartbeat is too late for the short timeout but in time for the default,
+// the follower uses the default for the next 10 s. A leader always waits for the default timeout,
+// because stepping down early would help no other node.
 //
-// A shorter configured timeout makes a leader's heartbeats more frequent, and its followers less patient. A
-// heartbeat that is in time only for the default restores that for 10 s. A leader always waits as long as by
-// default, because its step down helps no other node.
+// # Followers and candidates
 //
-// [Timer] has the waits that raft counts in ticks, [Campaign] the early campaigns, and [Patience] the silence
-// of a leader. The scripts in testdata show each row. Nothing here blocks, reads a clock, or is safe for
-// concurrent use.
+//   - A follower campaigns when it has not heard from the leader for one to two times the sum of
+//     the timeout and three delays.
+//   - If sessions are short, it waits at most a third of the shortest TTL, unless the voters that
+//     an election needs are too slow for that. When that TTL grows, followers use the new value 3 s
+//     after its commit. By then the holder has renewed with it.
+//   - A member without a leader waits in the same way, but longer before each new campaign.
+//   - A member whose large packets are lost waits up to 10 s before it campaigns, if another voter
+//     reaches a majority. Package consensus checks that.
+//   - A member that is writing its vote does not time out before the write has finished.
+//   - When the leader is known to have crashed, the voters campaign in the order of their IDs, one
+//     response apart. Each tries up to 12 times.
+//   - After a split vote, the best candidate campaigns again after one response, also up to 12
+//     times. It waits at least three delays if other voters can still decide the election.
+//
+// These waits ignore a busy leader's delay if the other voters can form a majority without it, and
+// their delay and fsync time are at most a quarter of the leader's delay.
+//
+// # Leaders
+//
+// A leader that has not heard from a majority for the default timeout falls silent, but stays in
+// its term. It resumes as soon as a majority of its current voters has answered. It steps down
+// after 3 s plus three delays, or earlier if it gets a request for a pre-vote or loses a connection
+// that it needs for a majority.
+//
+// # Types
+//
+// [Timer] implements the waits that raft counts in ticks, [Campaign] the early campaigns, and
+// [Patience] the silence of a leader. The scripts in testdata show each rule. Nothing here blocks,
+// reads a clock, or is safe for concurrent use.
 package election

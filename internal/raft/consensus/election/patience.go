@@ -9,20 +9,21 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Patience keeps a leader in its term while a majority may only be late (S22). Raft steps down after
-// an election timeout without answers. But voters whose program has just become busy cannot say so in
-// time, and their election would outlast all sessions.
+// Patience keeps a leader in its term while a majority may only be busy (S22). Raft steps down
+// after an election timeout without answers. But voters whose program has just become busy cannot
+// report that in time, and an election among them would take so long that all sessions end.
 //
-// So the leader first falls silent, and raft gets no ticks. To the other nodes that is the
-// same as a step down: those that are not late elect another leader. If the answers arrive, it goes on.
+// So the leader first falls silent, and raft gets no ticks. To the other nodes that looks like a
+// step down: voters that are not busy elect another leader. If the answers arrive after all, the
+// leader resumes.
 type Patience struct {
-	// These count raft's ticks in this term.
+	// These fields count raft's ticks in this term.
 	timeout, ticks int
 	activeUntil    map[uint64]int // by Raft ID
 
-	// These last until a majority answers.
+	// These fields are reset when a majority answers.
 	since time.Duration // when the leader fell silent, or 0
-	spent bool          // raft may step down: something shows that the voters are not just late
+	spent bool          // raft may step down: there is evidence that the voters are not just busy
 }
 
 // Quorum is what a leader knows about its voters.
@@ -56,7 +57,8 @@ func (p *Patience) Answered(id uint64) { p.activeUntil[id] = p.ticks + p.timeout
 // Forget drops a member that has left the cluster.
 func (p *Patience) Forget(id uint64) { delete(p.activeUntil, id) }
 
-// Challenged notes a request for a pre-vote, whose sender may need this node's vote.
+// Challenged notes a request for a pre-vote. A silent leader then steps down, because the candidate
+// may need its vote.
 func (p *Patience) Challenged() { p.spent = p.IsSilent() }
 
 // Resume ends the silence if a majority is active. It then returns the time by which all sessions must

@@ -15,12 +15,14 @@ const Never time.Duration = math.MaxInt64
 const (
 	// patientTime is how long a late heartbeat suspends a short timeout.
 	patientTime = 10 * time.Second
-	// tickParts is one tick of raft. All numbers up to 8 divide it.
+	// tickParts is the number of fractions into which a tick of raft is divided. It is divisible by
+	// all numbers up to 8.
 	tickParts = 840
-	// minSteps is the least number of steps in an election timeout, however late they come.
+	// minSteps is the minimum number of steps in an election timeout, even if the steps are
+	// delayed.
 	minSteps = timeouts.ElectionTicks / timeouts.HeartbeatTicks
-	// timeoutsPerTTL leaves two thirds of a session to its last renewal and to the election, after the two
-	// timeouts for which raft may wait.
+	// timeoutsPerTTL limits the timeout to a sixth of the shortest session. Raft may wait for two
+	// timeouts, which leaves two thirds of the TTL for the last renewal and the election.
 	timeoutsPerTTL = 6
 	// maxResponse is the answer time that leads to timeouts.MaxElection.
 	maxResponse = timeouts.MaxElection * 2 / 5
@@ -34,7 +36,7 @@ const (
 	Follower   Role = iota // for a heartbeat
 	Leader                 // for the answers of a majority
 	Leaderless             // for the end of an election
-	Voting                 // the same, while its own vote is not on disk yet
+	Voting                 // for the end of an election, while its own vote is not on disk yet
 )
 
 // Facts are what a member knows at one step of its Raft loop.
@@ -46,13 +48,14 @@ type Facts struct {
 	// Others is the scheduling delay and fsync of the fastest majority that this node can form without its
 	// leader, or Never.
 	Others time.Duration
-	// ShortestTTL is one on which the sessions of all nodes can rely.
+	// ShortestTTL is a lower bound for the TTLs of the sessions of all nodes.
 	ShortestTTL time.Duration
 }
 
 // Timer decides when raft's ticks happen. Raft counts them: a follower that hears nothing for its
-// election timeout campaigns, and a leader that hears nothing from a majority steps down. If answers
-// take longer than that, no leader stays. So ticks are rarer where a majority is slow.
+// election timeout campaigns, and a leader that hears nothing from a majority steps down. If
+// answers always took longer than that, no leader could stay in office. So the timer ticks less
+// often while a majority is slow.
 type Timer struct {
 	// own is this node's configured election timeout. leaders is the timeout that the leader has
 	// announced in the term leadersTerm.
@@ -63,15 +66,15 @@ type Timer struct {
 
 	// response is how long a majority takes to answer the leader.
 	response time.Duration
-	// redials: a connection was lost, and no heartbeat has been measured since. The next one takes
-	// up to three round trips longer.
+	// redials means that a connection was lost, and no heartbeat has been measured since. The next
+	// heartbeat takes up to three round trips longer.
 	redials bool
-	// since is when the leader was lost, or when a member has reconnected since.
+	// since is when the leader was lost or, if that is later, when a member last reconnected.
 	since time.Duration
 
 	parts    int           // the progress towards raft's next tick, which is due at tickParts
 	stepped  time.Duration // the last step
-	nextTick time.Duration // of the replica
+	nextTick time.Duration // when the replica's next tick is due
 }
 
 // NewTimer returns the timer for a configured election timeout, which is timeouts.Election at most.
@@ -80,7 +83,8 @@ func NewTimer(timeout, now time.Duration) Timer { return Timer{own: timeout, sin
 // Setting returns the configured election timeout.
 func (t *Timer) Setting() time.Duration { return t.own }
 
-// Step returns the interval of the Raft loop's ticker, which is a tick of a leader's raft.
+// Step returns the interval of the Raft loop's ticker. On a leader, each step is normally one tick
+// of raft.
 func (t *Timer) Step() time.Duration { return t.own / timeouts.ElectionTicks }
 
 // RaftTicks returns the election timeout in raft's configuration.
@@ -89,17 +93,17 @@ func (t *Timer) RaftTicks() int { return int(timeouts.Election / t.Step()) }
 // Response returns how long a majority takes to answer the leader.
 func (t *Timer) Response() time.Duration { return t.response }
 
-// SetResponse takes that time from a heartbeat or its answer.
+// SetResponse records the response time, from a heartbeat or its answer.
 func (t *Timer) SetResponse(d time.Duration) { t.response, t.redials = limit(d, late.Max), false }
 
-// SetLeaders takes the configured election timeout of the leader of a term.
+// SetLeaders records the election timeout with which the leader of a term is configured.
 func (t *Timer) SetLeaders(timeout time.Duration, term uint64) {
 	t.leaders, t.leadersTerm = timeout, term
 }
 
-// NoteGap takes the time between two heartbeats. One that was too late for a short timeout, and in time
-// for the default, suspends the short one. Otherwise each leader is deposed before it has measured such
-// delays.
+// NoteGap records the time between two heartbeats. If the gap exceeds a short configured timeout,
+// but not the default, the timer uses the default for a while. Otherwise every leader would be
+// deposed before it could measure such delays.
 func (t *Timer) NoteGap(gap, now time.Duration) {
 	if gap > t.own && gap < timeouts.Election && !mutation.Bug(mutation.StayImpatient) {
 		t.patientUntil = now + patientTime
@@ -109,8 +113,8 @@ func (t *Timer) NoteGap(gap, now time.Duration) {
 // Redial notes that a connection was closed.
 func (t *Timer) Redial() { t.redials = true }
 
-// LeaderLost takes the last facts about a leader. Its share of the response does not slow the next
-// campaigns.
+// LeaderLost is called with the last facts about a leader that is gone. It removes that leader's
+// scheduling delay from the response, so that the next campaigns are not slowed by it.
 func (t *Timer) LeaderLost(f Facts, now time.Duration) {
 	_, t.response = t.needed(f)
 	t.since = now
@@ -146,13 +150,14 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	return f.withinSessions(least, generous)
 }
 
-// withinSessions chooses between the timeout that an election needs and one that allows for all late voters.
+// withinSessions chooses a timeout between least, which an election needs, and generous, which
+// allows for all busy voters. It takes the longest one that the shortest session permits.
 func (f Facts) withinSessions(least, generous time.Duration) time.Duration {
 	return min(generous, max(least, f.ShortestTTL/timeoutsPerTTL))
 }
 
-// needed returns the scheduling delay and the response of the voters that an election needs. A punctual
-// majority needs no late node.
+// needed returns the scheduling delay and the response of the voters that an election needs. If a
+// majority is not busy, the delay of the busy node does not count.
 func (t *Timer) needed(f Facts) (hop, response time.Duration) {
 	if !timeouts.IsPunctual(f.Others, f.Hop) {
 		return f.Hop, t.response
@@ -175,8 +180,9 @@ func (t *Timer) stretch(timeout, round, leaderless time.Duration) time.Duration 
 	return min(n*timeout, max(timeouts.MaxElection, t.response*5/2))
 }
 
-// Advance takes one step, and returns how many ticks raft gets. delay is this node's scheduling delay. A
-// late node has few steps, so each counts for the time that has passed.
+// Advance takes one step, and returns how many ticks raft gets. delay is this node's scheduling
+// delay. A busy node misses steps, so a step counts for the time that has actually passed, up to
+// that delay.
 func (t *Timer) Advance(timeout, delay, now time.Duration) (ticks int) {
 	passed := max(t.Step(), min(now-t.stepped, delay))
 	t.stepped = now

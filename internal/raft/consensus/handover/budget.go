@@ -10,19 +10,20 @@ import (
 // moveCost is how long the cluster takes to forget one move of leadership.
 const moveCost = 5 * time.Minute
 
-// moveDelays says how long another voter must be the better leader, by the number of recent moves.
-// Each move interrupts writes, and gives dead holders a new TTL (S11).
+// moveDelays says how long another voter must have been better than the leader before leadership
+// moves. The index is the number of recent moves. Moves are limited because each one interrupts
+// writes, and restarts the TTLs of dead holders (S11).
 var moveDelays = [...]time.Duration{timeouts.Report / 2, timeouts.Report / 2, 7 * time.Second, 30 * time.Second, moveCost}
 
-// Account is a kind of move. Each has a debt of its own, so that moves for speed never delay one on which
-// a session depends.
+// Account is a kind of move. Each account counts its moves separately, so that moves for speed
+// never delay a move that is needed to keep sessions alive.
 type Account int
 
 // The accounts.
 const (
 	Links Account = iota
 	Speed
-	free // it never has a debt
+	free // for moves that are never counted
 )
 
 // Budget counts the recent moves of the whole cluster. Reports carry it to the next leader. The zero value
@@ -34,8 +35,8 @@ type Budget struct {
 // Debt returns the time until all moves of an account are forgotten.
 func (b *Budget) Debt(a Account, now time.Duration) time.Duration { return max(0, b.paid[a]-now) }
 
-// Adopt takes the debt that another node reports if that has a further move. A small difference is
-// the age of the report.
+// Adopt takes over the debt that another node reports, if it includes a move that this node has not
+// counted. It ignores a small difference, which comes from the age of the report.
 func (b *Budget) Adopt(a Account, debt, now time.Duration) {
 	if debt > b.Debt(a, now)+moveCost/10 && !mutation.Bug(mutation.ForgetMoves) {
 		b.paid[a] = now + min(debt, moveCost*time.Duration(len(moveDelays)))

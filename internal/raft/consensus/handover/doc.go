@@ -2,32 +2,51 @@
 // majority answers its heartbeats, even if it works badly. So the leader compares itself with the other
 // voters. If none is better, nothing moves.
 //
-//	reason      the leader                    the successor                      after         account
-//	NoMajority  reaches no majority           reaches one, and has the log       0.25 s        none
-//	FewerLinks  misses a voter                reaches more, and has the log      budget        Links
-//	SlowDisk    waits 1.25 s for its disk,    is any voter                       budget        Speed
-//	            while a majority is ahead
-//	Busy        runs 50 ms late or more       has a quarter of that delay, and   3 s + budget  Speed
-//	                                          fast enough links and disk
-//	Requested   stops, loses its vote, or     is among those that were named     no time       none
-//	            was asked by an operator
+// # Reasons
 //
-// The first reason that is due applies. In a busy program, the times grow by scheduling delays. The first
-// two reasons need a report that has arrived after their time. Busy also waits until all sessions would
-// outlast the election. Its successor's latest fsyncs, within the last 30 s, may exceed the leader's by
-// three of the leader's delays, and by 500 ms at most.
+// The first of these reasons that is due applies. In a busy program, all times grow with the
+// scheduling delay.
 //
-// A successor hears and answers the leader, has stored entries of its term, and does not stop. The best one
-// has, in this order: the best verdict, a recent answer, the most links, the least scheduling delay,
-// distance and fsync, the longest log.
+//   - NoMajority: the leader reaches no majority, and a voter with an up-to-date log reaches one.
+//     The move begins after 0.25 s.
+//   - FewerLinks: the leader cannot reach some voter, and a voter with an up-to-date log reaches
+//     more voters. The move waits for the budget's account Links.
+//   - SlowDisk: the leader has waited 1.25 s for its disk, while a majority has already stored the
+//     entries. Any voter can take over. The move waits for the account Speed.
+//   - Busy: the leader's scheduling delay is 50 ms or more, and a voter's delay is at most a
+//     quarter of that. The move waits 3 s, plus the wait of the account Speed.
+//   - Requested: the leader is stopping or is about to become a learner, or an operator has asked
+//     for a transfer. One of the voters that the request names takes over at once.
 //
-// No move interrupts a transfer that can succeed, and a successor that answers gets time for a slow disk.
-// If the leader's entries cannot reach the successor or a majority, the move is forced: it does not wait
-// for the successor to catch up.
+// NoMajority and FewerLinks rely on the voter's reports. They need a report that confirms the
+// difference after the waiting time.
 //
-// The whole cluster shares one [Budget]. The first two moves of an account wait 0.25 s, and further
-// ones 7 s, 30 s and five minutes. One move is forgotten every five minutes. A move counts once, when it
-// begins: even one that fails has interrupted writes.
+// Busy has further conditions. All sessions must be long enough to outlast the election. The
+// voter's links must be fast enough. So must its disk: its latest fsyncs of the last 30 s may be
+// slower than the leader's by three times the leader's scheduling delay, and by 500 ms at most.
 //
-// The scripts in testdata show each row. Nothing here blocks, reads a clock, or is safe for concurrent use.
+// # The successor
+//
+// A successor must hear and answer the leader, have stored entries of the current term, and not be
+// stopping. The candidates are ranked by these criteria, in order:
+//
+//  1. the leader's verdict on them;
+//  2. a recent answer to a heartbeat;
+//  3. the number of voters that they reach;
+//  4. their combined scheduling delay, network distance and fsync time;
+//  5. the length of their logs.
+//
+// A new move never interrupts a transfer that can still succeed, and a successor that answers gets
+// extra time for a slow disk. If the leader's entries cannot reach the successor or a majority, the
+// move is forced: it does not wait for the successor to catch up.
+//
+// # The budget
+//
+// The whole cluster shares one [Budget], which counts recent moves in two accounts. The more moves
+// an account has, the longer the next one waits: 0.25 s for the first two, then 7 s, 30 s and five
+// minutes. Each account forgets one move every five minutes. A move counts when it begins, because
+// even a failed one interrupts writes.
+//
+// The scripts in testdata show each reason. Nothing here blocks, reads a clock, or is safe for
+// concurrent use.
 package handover

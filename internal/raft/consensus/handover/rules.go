@@ -24,12 +24,12 @@ const (
 	Requested
 )
 
-// rule is one row of the policy.
+// rule describes one of the reasons in the package's documentation.
 type rule struct {
 	account Account
 	// better reports whether a voter would lead better.
 	better func(f *Facts, v *Voter) bool
-	// wait returns how long it must have been better, beside the delay of the budget.
+	// wait returns how long the voter must have been better, in addition to the budget's delay.
 	wait func(f *Facts, v *Voter) time.Duration
 }
 
@@ -45,7 +45,7 @@ var rules = [Requested]rule{
 		better:  func(f *Facts, v *Voter) bool { return f.Reach >= f.Majority && reachesMore(f, v) },
 		wait:    func(f *Facts, v *Voter) time.Duration { return outdated(f, v) + f.ProbeLead },
 	},
-	SlowDisk: { // saves the election that follows a stall
+	SlowDisk: { // avoids the election that a stalled leader would cause
 		account: Speed,
 		better:  func(f *Facts, _ *Voter) bool { return f.Write >= timeouts.SlowWrite+late.RaftRound*f.Peak },
 		wait:    func(*Facts, *Voter) time.Duration { return 0 },
@@ -61,8 +61,8 @@ func reachesMore(f *Facts, v *Voter) bool {
 	return v.Reach > f.Reach && v.Reach >= f.Majority && !v.Behind && !mutation.Bug(mutation.KeepLeader)
 }
 
-// outdated returns the age of a voter's count of links. A late voter counts one that has died for a round
-// longer, and takes another to say so.
+// outdated returns how old the information in a voter's Reach may be. A busy voter notices a dead
+// peer one round late, and needs another round to report it.
 func outdated(f *Facts, v *Voter) time.Duration { return v.ReportAge + 2*f.round(v) }
 
 func hasTime(f *Facts, v *Voter) bool {
@@ -78,12 +78,13 @@ func isNoWorse(f *Facts, v *Voter) bool {
 		v.Sync <= min(ownSync+gain, timeouts.SlowWrite)
 }
 
-// untilStretched holds back an election that needs late voters, until the sessions outlast it.
+// untilStretched returns the wait before a move away from a busy leader. If the election needs busy
+// voters, the wait is unlimited until the sessions have stretched enough to outlast it.
 func untilStretched(f *Facts, v *Voter) time.Duration {
 	if f.ShortestTTL < timeouts.Slowness(v.Election, 0) {
 		return math.MaxInt64
 	}
-	// A voter that has become as late at the same moment needs a round to say so.
+	// The voter may have become just as busy at the same moment, and needs a round to report that.
 	return max(timeouts.Lasting, late.RaftRound*f.Delay) + 2*late.RaftWrite*v.Election
 }
 
@@ -93,20 +94,21 @@ func canLead(v *Voter) bool { return v.Match > 0 && v.Verdict != verdict.Silent 
 // isPrompt reports whether a voter has answered the latest heartbeats.
 func isPrompt(f *Facts, v *Voter) bool { return v.Silence < timeouts.Election/2+f.round(v) }
 
-// cost says how much a voter would slow the cluster, in ticks. All calls wait for a leader that is late or far,
-// and only its own for its disk.
+// cost says how much a voter would slow the cluster as its leader, in ticks. A leader's scheduling
+// delay and distance slow all calls. Its disk slows only its own calls, and so has less weight.
 func cost(f *Facts, v *Voter) uint64 {
 	distance := max(v.Distance, v.Response-f.round(v))
 	return timeouts.Ticks(late.RaftRound*(v.Delay+distance) + max(0, v.Sync))
 }
 
-// candidate is a voter that may take over, now if it is due.
+// candidate is a voter that may take over. due means that its waiting time is over.
 type candidate struct {
 	*Voter
 	due bool
 }
 
-// best is the ranking of successors. It prefers a better one that is not due to a second move.
+// best returns the best successor. That may be a candidate that is not due yet: waiting for it is
+// better than moving twice.
 func best(f *Facts, all []candidate) candidate {
 	if len(all) == 0 {
 		return candidate{}

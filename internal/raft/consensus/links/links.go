@@ -1,9 +1,15 @@
 // Package links finds out which links between members work (S21).
 //
-// Raft's heartbeats show only that small packets pass between the leader and a follower. So the Raft
-// loop of each voter sends each other voter a report, and a numbered mark behind the entries and
-// proposals on the bulk connection. A node that does not vote sends reports only while it cannot
-// use the leader, receives much, or is late. Releases up to 0.4.0 send neither, and ignore both.
+// Raft's heartbeats show only that small packets pass between the leader and a follower. So the
+// Raft loop of each voter regularly sends two things to each other voter:
+//
+//   - A [Report], which says what the sender knows about its links.
+//   - A mark: a numbered frame on the bulk connection, which carries entries and proposals. Marks
+//     queue behind that data, so missing marks show that the connection is stuck.
+//
+// A node that does not vote sends reports only while it cannot use the leader, receives a lot of
+// data, or has a scheduling delay. Releases up to 0.4.0 send neither reports nor marks, and ignore
+// both.
 //
 // Methods do not block, and are not safe for concurrent use unless they say so.
 package links
@@ -26,24 +32,27 @@ import (
 )
 
 const (
-	// busyBytes is more than the beats of an idle connection add up to between two reports.
+	// busyBytes shows that a bulk connection carries data. An idle connection receives fewer bytes
+	// than this between two reports.
 	busyBytes = 1 << 10
-	// FlowingBytes is more than arrives within three reports while large packets are lost.
+	// FlowingBytes shows that large packets get through. A link that loses them delivers fewer
+	// bytes than this in the time of three reports.
 	FlowingBytes = 4 << 10
 )
 
 // Host is the member for which a Monitor works.
 type Host interface {
-	// Link returns nil for this node, and for one that is not a member.
+	// Link returns the link to a member. It returns nil for this node, and for an unknown ID.
 	Link(id uint64) *Link
-	// Links yields those of all other members.
+	// Links yields the links to all other members.
 	Links(yield func(*Link) bool)
 	// Response returns how long a majority takes to answer the leader.
 	Response() time.Duration
-	// NewReport returns a report without what it says about links.
+	// NewReport returns this node's report, with the fields about links left unset.
 	NewReport() Report
-	// ProbeLarge dials a member with large packets in the background, and calls done where the
-	// Monitor may be used. lagging says whether entries then take long to reach this node.
+	// ProbeLarge sends large packets to a member on a new connection, in the background. It calls
+	// done in the Raft loop. lagging reports whether this node is lagging behind the log at that
+	// time.
 	ProbeLarge(id uint64, done func(err error, lagging bool))
 }
 
@@ -51,10 +60,10 @@ type Host interface {
 type Roles struct {
 	Voters, Outgoing []uint64
 	Leader           uint64           // 0 if there is none
-	Cluster          *statepb.Cluster // has the names
+	Cluster          *statepb.Cluster // has the names of the members
 }
 
-// votes also counts the outgoing voters of a joint change.
+// votes reports whether a member is a voter, including the outgoing voters of a joint change.
 func (r *Roles) votes(id uint64) bool {
 	return slices.Contains(r.Voters, id) || slices.Contains(r.Outgoing, id)
 }
@@ -65,7 +74,7 @@ func (r *Roles) name(id uint64) string { return state.FindMember(r.Cluster, id).
 type Peer interface {
 	GetRaftId() uint64
 	GetName() string
-	// Incarnation returns the highest one that this node has heard of.
+	// Incarnation returns the peer's highest incarnation that this node has heard of.
 	Incarnation() uint64
 	// Send queues a frame, or drops it.
 	Send(kind link.Kind, body []byte)
@@ -81,19 +90,21 @@ type Monitor struct {
 	late  *late.Meter
 	log   *slog.Logger
 
-	// now is the time for which the Raft loop has run, at the last tick. It skips long pauses
-	// of the process, during which other nodes were not silent but unheard. All times here are of it.
+	// now is the monitor's own clock: how long the Raft loop had run at the last tick. It skips
+	// long pauses of this process, so that they do not count as silence of other nodes. All times
+	// in this package use this clock, unless they say otherwise.
 	now        time.Duration
-	ticked     time.Duration // by the replica's clock
+	ticked     time.Duration // the last tick, by the replica's clock
 	paused     time.Duration // when the last long pause was skipped
 	reported   time.Duration // when the last reports were sent
-	leaderSeen time.Duration // when there last was a leader
+	leaderSeen time.Duration // when this node last had a leader
 
-	stranded      map[uint64]complaint // about the present leader, by the node's ID
+	stranded      map[uint64]complaint // nodes that cannot use the current leader, by ID
 	leaderChanged time.Duration        // by the replica's clock
 }
 
-// NewMonitor returns the monitor of the member with this Raft ID. clock is the time, as for OnTick.
+// NewMonitor returns the monitor of the member with this Raft ID. clock is the current time by the
+// replica's clock.
 func NewMonitor(id uint64, host Host, meter *late.Meter, log *slog.Logger, clock time.Duration) *Monitor {
 	return &Monitor{id: id, host: host, late: meter, log: log, ticked: clock, stranded: make(map[uint64]complaint)}
 }
@@ -107,10 +118,10 @@ func (s *Monitor) SetRoles(r Roles) {
 	s.roles = r
 }
 
-// Now returns for how long this node has listened to the others.
+// Now returns the monitor's clock: how long this node has been running, without long pauses.
 func (s *Monitor) Now() time.Duration { return s.now }
 
-// Leaderless returns how much of that time has passed since there last was a leader.
+// Leaderless returns how long this node has had no leader, by the monitor's clock.
 func (s *Monitor) Leaderless() time.Duration { return s.now - s.leaderSeen }
 
 // Heard records that a message of the member has arrived.
@@ -127,37 +138,41 @@ type Link struct {
 	Peer
 	arrivals arrivals
 
-	report      Report // the latest
+	report      Report // the member's latest report
 	reportedAt  time.Duration
 	reportClock time.Duration // the same moment by the replica's clock
-	incarnation uint64        // of the process that has sent it, 0 before the first
-	// unlinked and gaps count the consecutive reports without Linked, and with Gap.
+	incarnation uint64        // of the process that sent the report; 0 before the first
+	// unlinked counts the consecutive reports without Linked, and gaps those with Gap.
 	unlinked, gaps int
 
-	heard     time.Duration // a message or report, or much on the bulk connection
-	bulkHeard time.Duration // a mark, or much on the bulk connection
-	flowed    time.Duration // FlowingBytes, 0 if they never have
-	// bytes are those of arrivals at the last three looks, newest first, and lastMark at the last.
+	heard     time.Duration // when a message, a report or busyBytes of bulk data last arrived
+	bulkHeard time.Duration // when a mark or busyBytes of bulk data last arrived
+	flowed    time.Duration // when FlowingBytes last arrived; 0 if never
+	// bytes has the values of arrivals.bytes at the last three checks, newest first. lastMark is
+	// the value of arrivals.lastMark at the last check.
 	bytes               [3]uint64
 	lastMark, marksSent uint64
 
-	// blocked: a large probe has failed, although the member is heard; see large_packets.go.
+	// blocked means that a probe with large packets has failed, although small messages from the
+	// member arrive. See large_packets.go.
 	blocked, probing bool
 	competed         bool // the member has reported Flowing during the probe
 	nextProbe        time.Duration
-	probes           int // that have begun; only the failure of the last one counts
+	probes           int // the number of probes begun; only the last one's failure counts
 }
 
 // Report returns the member's latest report, or the zero value.
 func (p *Link) Report() Report { return p.report }
 
-// IsBlocked reports whether large packets to the member are lost, although it is heard.
+// IsBlocked reports whether large packets to the member are lost, although its small messages
+// arrive.
 func (p *Link) IsBlocked() bool { return p.blocked }
 
 // IsProbing reports whether a probe with large packets is under way.
 func (p *Link) IsProbing() bool { return p.probing }
 
-// sendsReports reports whether the member's process is known to be of a release that sends them.
+// sendsReports reports whether the member's current process has sent a report. Old releases send
+// none.
 func (p *Link) sendsReports() bool {
 	return p.incarnation != 0 && p.incarnation == p.Incarnation()
 }
@@ -177,7 +192,7 @@ func (s *Monitor) hop(p *Link) time.Duration {
 	return max(s.late.Peak(), s.late.Of(s.roles.name(p.GetRaftId())))
 }
 
-// Slowness returns that of a member's report, 0 if it is not fresh.
+// Slowness returns the Slowness in a member's latest report, or 0 if that report is too old.
 func (s *Monitor) Slowness(p *Link) time.Duration {
 	if !s.hasFreshReport(p) {
 		return 0
@@ -214,14 +229,16 @@ func (s *Monitor) MayReach(p *Link) bool {
 	return s.Hears(p) && !p.blocked && (!p.sendsReports() || p.report.Linked)
 }
 
-// surelyReaches reports whether a fresh report shows that the link to a voter works. The report must
-// be fresh by the clock too: Now advances slowly on a late node, which would long count a dead voter.
+// surelyReaches reports whether a fresh report shows that the link to a voter works. The report
+// must also be fresh by the replica's clock. The monitor's clock advances slowly on a busy node, so
+// by that clock alone a dead voter would count as reachable for a long time.
 func (s *Monitor) surelyReaches(p *Link) bool {
 	recent := s.ticked-p.reportClock < timeouts.FreshReport+s.lateness(p)
 	return recent && s.hasFreshReport(p) && !s.isUnsure(p) && !p.report.Unsure && s.MayReach(p)
 }
 
-// Count returns the number of voters that match. This node always does.
+// Count returns the number of voters for which match is true. It always counts this node, if it
+// votes.
 func (s *Monitor) Count(match func(*Link) bool) (n int) {
 	for _, id := range s.roles.Voters {
 		if p := s.host.Link(id); id == s.id || p != nil && match(p) {
@@ -231,7 +248,7 @@ func (s *Monitor) Count(match func(*Link) bool) (n int) {
 	return n
 }
 
-// IsMajority reports whether so many voters are a majority.
+// IsMajority reports whether this number of voters is a majority.
 func (s *Monitor) IsMajority(voters int) bool { return 2*voters > len(s.roles.Voters) }
 
 // IsUp reports whether a member with a connection counts as connected in the status.
@@ -246,8 +263,8 @@ func (s *Monitor) IsUp(p *Link) bool {
 	return true
 }
 
-// IsUnheard reports whether the leader keeps reporting that it has no link to this node. After a
-// pause of this node's Raft loop that says nothing about the network.
+// IsUnheard reports whether the leader keeps reporting that it has no link to this node. It returns
+// false shortly after a pause of this node's Raft loop, because the pause explains such reports.
 func (s *Monitor) IsUnheard() bool {
 	p := s.host.Link(s.roles.Leader)
 	return p != nil && p.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > timeouts.LinkSilence+s.lateness(p)
@@ -263,7 +280,8 @@ func (s *Monitor) Problem() string {
 	return lost
 }
 
-// OnTick takes the time by the replica's clock, and reports whether it has sent reports.
+// OnTick advances the monitor to clock, the replica's time. It sends reports if they are due, and
+// returns true if it did.
 func (s *Monitor) OnTick(clock time.Duration) bool {
 	elapsed := clock - s.ticked
 	s.now, s.ticked = s.now+min(elapsed, timeouts.Report), clock
@@ -330,7 +348,7 @@ func (s *Monitor) SendReport(p *Link) {
 	p.Send(link.KindReport, r.Encode())
 }
 
-// TakeReport takes the report of a member.
+// TakeReport processes a report from a member.
 func (s *Monitor) TakeReport(p *Link, r Report) {
 	isNew := !p.sendsReports() || !s.Hears(p)
 	if p.report.Blocked && !r.Blocked {
@@ -341,11 +359,11 @@ func (s *Monitor) TakeReport(p *Link, r Report) {
 	p.reportClock = s.ticked
 	switch {
 	case !s.roles.votes(s.id):
-	case r.Reach == 0: // it takes itself for a learner, and needs an answer to know of the link
+	case r.Reach == 0: // the sender considers itself a learner, so it learns about the link only from an answer
 		s.TakeComplaint(p, r)
 		s.SendReport(p)
 	case !s.roles.votes(p.GetRaftId()):
-	case isNew: // it need not wait for the next report to learn that it is heard
+	case isNew: // answer at once, so that the sender learns early that it is heard
 		p.bulkHeard = s.now
 		s.SendReport(p)
 	default:
@@ -369,21 +387,23 @@ func (p *Link) record(r Report, incarnation uint64, now time.Duration) {
 	}
 }
 
-// TakeComplaint takes the report of a node that has no vote and cannot use the leader.
+// TakeComplaint processes a report from a node that has no vote and cannot use the leader.
 func (s *Monitor) TakeComplaint(from Peer, r Report) {
-	// A late node still gets the reports from the time of the election.
+	// Shortly after an election, a busy node still receives reports that were sent before it.
+	// Ignore those.
 	current := s.ticked-s.leaderChanged >= late.RaftRound*s.late.Peak()
 	if r.Stranded > 0 && r.Linked && current {
 		s.stranded[from.GetRaftId()] = complaint{cmp.Or(s.roles.name(from.GetRaftId()), from.GetName()), s.now}
 	}
 
-	// If the fault is the leader's, large packets from this node are lost too.
+	// The sender's writes are overdue. If the fault is at the leader, this node's large packets to
+	// the leader are lost too, so probe that link.
 	if leader := s.host.Link(s.roles.Leader); r.Gap && leader != nil && leader.sendsReports() {
 		s.Probe(leader)
 	}
 }
 
-// StrandedNames returns the nodes without a vote that report that they miss the leader, sorted.
+// StrandedNames returns the nodes without a vote that report that they have no leader, sorted.
 func (s *Monitor) StrandedNames() (names []string) {
 	for _, c := range s.stranded {
 		names = append(names, c.name)

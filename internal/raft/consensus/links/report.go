@@ -14,51 +14,57 @@ import (
 type Report struct {
 	// Committed is an index that the sender knows to be committed.
 	Committed uint64
-	// Configuration is the index of the entry that has led to the sender's voters.
+	// Configuration is the log index of the sender's current configuration of voters.
 	Configuration uint64
-	// Stranded is 1 if the sender has no vote and no leader. That of a voter is ignored.
+	// Stranded is 1 if the sender has no vote and no leader. It is ignored in a voter's report.
 	Stranded uint32
 	// Reach is the number of voters that the sender certainly reaches, including itself.
 	Reach uint8
-	// Linked: the sender hears the receiver, and has not found that its large packets are lost.
+	// Linked means that the sender hears the receiver, and has seen no loss of large packets to it.
 	Linked bool
-	// Gap: marks of the receiver are missing. From a node without a vote: its writes are overdue.
+	// Gap means that the sender misses marks from the receiver. If the sender has no vote, it means
+	// that the sender's writes are overdue.
 	Gap bool
-	// Flowing: so much has just arrived from the receiver that its large packets must pass.
+	// Flowing means that the sender has just received a lot of data from the receiver, which proves
+	// that large packets pass in that direction.
 	Flowing bool
-	// Blocked: the sender's large packets to some voter are lost.
+	// Blocked means that the sender's large packets to some voter are lost.
 	Blocked bool
 
-	// Unsure: the sender has yet to find out whether its large packets reach the receiver.
+	// Unsure means that the sender is still probing whether its large packets reach the receiver.
 	Unsure bool
-	// Overloaded: the sender leads and commits, and its entries wait long for that.
+	// Overloaded means that the sender is the leader and commits entries, but only after a long
+	// wait.
 	Overloaded bool
-	// MoveDebt is what the sender knows of the cluster's budget for moves of leadership.
+	// MoveDebt is the debt of the account handover.Links, as far as the sender knows. It limits how
+	// often leadership moves because of broken links.
 	MoveDebt time.Duration
 	// Failed is a member that has failed under this leader or an earlier one, or 0.
 	Failed uint64
 	Record planner.Record
 
 	Delays
-	// SpeedDebt is MoveDebt for moves away from a slow disk or a busy program.
+	// SpeedDebt is the debt of the account handover.Speed, for moves away from a slow disk or a
+	// busy program.
 	SpeedDebt time.Duration
 	// Sync is how long the sender's latest fsyncs took, 0 without recent ones. Releases up to 0.7.0 lack it.
 	Sync time.Duration
-	// Second is the second highest scheduling delay of the voters that count. Releases up to 0.7.0 lack it.
+	// Second is the sender's session.Allowance.Second. Releases up to 0.7.0 lack it.
 	Second time.Duration
 }
 
 // Delays is the part of a report that decides time-outs and the TTL of sessions.
 type Delays struct {
 	Late late.Report
-	// Slowness is the sender's lasting timeouts.Slowness.
+	// Slowness is the sender's timeouts.Slowness, with short peaks filtered out.
 	Slowness time.Duration
 }
 
 // minReportBytes is the size of a report of release 0.5.0, which ends with Blocked.
 const minReportBytes = 25
 
-// DecodeReport leaves out the fields of later releases, and those that earlier ones lack are zero.
+// DecodeReport decodes a report of any release. It ignores fields that later releases have added,
+// and sets fields to zero that an earlier release does not send.
 func DecodeReport(body []byte) (r Report, err error) {
 	if len(body) < minReportBytes {
 		return r, fmt.Errorf("a report of %d bytes", len(body))
@@ -69,12 +75,12 @@ func DecodeReport(body []byte) (r Report, err error) {
 	return r, err
 }
 
-// arrivals is what has arrived from a member on its bulk and snapshot connections. The goroutines
-// that read them write it, and the Raft loop reads it.
+// arrivals counts the data from a member on its bulk and snapshot connections. The goroutines that
+// read those connections update it, and the Raft loop reads it.
 type arrivals struct {
 	bytes    atomic.Uint64
 	lastMark atomic.Uint64
-	skipped  atomic.Bool // marks were lost with a connection
+	skipped  atomic.Bool // marks were lost when a connection broke
 }
 
 // Mark records the arrival of a mark. It is safe for concurrent use.
