@@ -21,7 +21,7 @@ import (
 
 // crontabFlag adds --crontab. A file that cannot be read is refused before the node starts.
 func crontabFlag(f *pflag.FlagSet, path *string) {
-	f.Func("crontab", "make the calls that this `file` schedules, once per cluster; see kith cron --help", func(text string) error {
+	f.Func("crontab", "make the calls that this `file` schedules, once per cluster; see kith help crontab", func(text string) error {
 		if *path != "" && *path != text {
 			return errors.New("an agent has one crontab: put all jobs into one file")
 		}
@@ -79,16 +79,7 @@ each call is made once, by one of them. A line has a schedule, "|", and a call i
   CRON_TZ=Europe/Berlin
   0 9 * * MON-FRI | {"func": "report", "timeout": "10m"}
 
-A call may also have "name", "delay" (after the fire time, such as "30s"), "catch_up" (how
-late a missed fire time may be caught up, by default "1h"), and "overlap" or
-"at_least_once": true. The function's own time limit applies, too: the report above needs
-"kith serve report --timeout 10m".
-
-A call continues when the agent that has made it stops, unless that agent also runs the
-function: then it has the agent's --grace to finish.
-
-Changes of the file apply within seconds. "kith status" and "kith doctor" report invalid
-lines. A line that an edit makes invalid keeps its previous job.`,
+"kith help crontab" describes the file, the schedules, and what happens when nodes fail.`,
 		Example: `  kith cron check /etc/kith/crontab
   kith agent --crontab /etc/kith/crontab
   kith cron

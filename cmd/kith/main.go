@@ -166,7 +166,7 @@ on as many replicas as you want.`,
 		a.versionCommand(),
 		a.cronCommand(),
 		a.breakCommand(), a.demoCommand(),
-		exitCodesTopic(), flagsTopic(), environmentTopic(),
+		exitCodesTopic(), flagsTopic(), environmentTopic(), crontabTopic(),
 	)
 	addBuiltinCommands(root)
 	flagsFirst(root)

@@ -163,6 +163,8 @@ func TestHelp(t *testing.T) {
 		cli(t, strings.Fields(line)...).want(t, exitOK, "130", "not healthy")
 	}
 	cli(t, "help", "flags").want(t, exitOK, "-json")
+	cli(t, "help", "crontab").want(t, exitOK, "CRON_TZ", "@every", "at_least_once", "catch_up")
+	cli(t, "help", "services").want(t, exitOK, "/prometheus-sd", "/groups/service/NAME")
 	cli(t, "help", "environment").want(t, exitOK, "PEERS_PATH", "KITH_API", "KITH_KEY_FILE", "STATE_DIRECTORY", "XDG_STATE_HOME", "KITH_CLIENT_ID", "KITH_LEADER")
 	cli(t, "--help").want(t, exitOK, "environment variables and files", "how to write flags")
 	cli(t, "agent", "--help").want(t, exitOK, `(default: "cluster" in the file's info, else "kith")`, "$STATE_DIRECTORY", "--tag key=value")

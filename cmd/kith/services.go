@@ -24,7 +24,41 @@ func (a *app) servicesCommand() *cobra.Command {
 labels, and for those that have withdrawn, since when and why.
 
 With NAME, the exit code is 8 if the service has no instances, and 3 if all have
-withdrawn. For a service that is named like one of the commands below, write "--" first.`,
+withdrawn. For a service that is named like one of the commands below, write "--" first.
+
+"kith services register" adds an instance. An instance that crashes or is cut off stays
+listed until its session ends, so callers must expect an address that does not answer.
+After an outage of the majority, instances can be missing for a moment. The instances of a
+service are the members of the group service/NAME.
+
+Over HTTP, GET /services/NAME returns the instances, or streams them as events. Without a
+majority the status is 503, unless you add ?stale=true. To register, open a session, and
+POST this to /groups/service/NAME:
+
+  {"address": "10.0.0.9:6379", "labels": {"role": "replica"}}
+
+Renew the session, and join again when it has ended. To withdraw, PUT the same with a
+reason, as in "withdrawn": "loading". Add "fallback": true if callers may still use the
+instance as a last resort. An agent's --proxy at /services hides these routes.
+
+Prometheus finds the instances through any agent, with the read-only token:
+
+  scrape_configs:
+    - job_name: api
+      http_sd_configs:
+        - url: http://10.0.0.1:2033/prometheus-sd/api
+          authorization:
+            credentials_file: /etc/prometheus/kith.token
+
+Targets have the labels __meta_kith_node, and __meta_kith_label_KEY for each label of the
+instance. If you map those, keep the prefix label_, or an instance could overwrite job and
+__address__. /prometheus-sd lists all services, with the label __meta_kith_service.
+?withdrawn=true includes withdrawn instances, marked by __meta_kith_withdrawn. While an
+agent is down or has no majority, Prometheus keeps that agent's last targets.
+
+When an instance dies, its series "up" disappears instead of becoming 0. So alert on:
+
+  count(up{job="api"}) < 2 or absent(up{job="api"})`,
 		Example: `  kith services
   kith services api --json | jq -r '.instances[].address'
   kith services watch api

@@ -57,12 +57,14 @@ COMMAND continues, and kith registers again as soon as it can.
 --check is a shell command that succeeds if the instance can take requests. When it fails
 or exceeds --timeout --failures times in a row, the instance withdraws until the next
 success, and "kith services" shows the last line of its output. Without a check the
-instance is listed at once, perhaps before COMMAND listens.
+instance is listed at once, perhaps before COMMAND listens. An instance that has served
+and then fails its check stays under "fallback" in "kith services --json", for callers
+that have no other instance.
 
 When kith is interrupted, it removes the instance, waits for --delay so that callers
 notice, and sends SIGTERM to the process group of COMMAND, and SIGKILL after --drain. The
 exit code is then 0. If COMMAND ends by itself, the exit code is its own, or 128+n for
-signal n.
+signal n. Under systemd, set KillMode=mixed, so that only kith gets the first signal.
 
 COMMAND and the check find NAME in $KITH_SERVICE and ADDRESS in $KITH_ADDRESS. They have
 no standard input, and end if kith is killed.`,
