@@ -1,6 +1,26 @@
 // Package kith turns the replicas of a program into one cluster: they elect leaders, hold locks,
 // divide work, share keys and send each other messages. There is no server to run.
 //
+// Begin with package [github.com/kith-go/kith/replica]. It starts a node, runs your work and your HTTP
+// server, and stops them on SIGTERM in the order that loses no work:
+//
+//	func main() {
+//		if err := replica.Run(context.Background(), replica.Config{}, run); err != nil {
+//			log.Fatal(err)
+//		}
+//	}
+//
+//	func run(ctx context.Context, r *replica.Replica) error {
+//		node := r.Node() // a *kith.Node
+//		r.Go(func(ctx context.Context) error {
+//			return node.Group("service").Lead(ctx, 1, work) // runs on one replica at a time
+//		})
+//		r.Serve(&http.Server{Addr: ":8080", Handler: routes(node)})
+//		return r.Wait()
+//	}
+//
+// A program that manages its own start and stop calls [Start] instead:
+//
 //	node, err := kith.Start(ctx, kith.Config{})
 //	if err != nil {
 //		return err
@@ -99,9 +119,9 @@
 //
 // # Operating a cluster
 //
-// One more call lets the command kith (status, doctor, backup) and a browser reach the node, and
-// serves health checks and metrics. See package httpapi, and package client for Go programs that
-// are not nodes.
+// The HTTP API lets the command kith (status, doctor, backup) and a browser reach the node, and
+// serves health checks and metrics. Package replica starts it for you; after [Start], it takes one
+// more call. See package httpapi, and package client for Go programs that are not nodes.
 //
 //	api, err := httpapi.Start(ctx, node, httpapi.Config{})
 //	if err != nil {
@@ -123,7 +143,8 @@
 //
 // A process can run several nodes, also of different clusters; package kithtest does that for
 // tests. They share only the process's watcher for changes of files, and slog.Default if they have
-// no Config.Logger. The package handles no signals and never exits the process.
+// no Config.Logger. This package handles no signals, unlike package replica, and never exits the
+// process.
 //
 // A node reads these environment variables. Fields of [Config] take precedence.
 //
