@@ -21,6 +21,8 @@ const (
 // Nodes that share a Dir take their backups together: one of them makes a backup when the newest
 // one there is older than Every. If that node fails, another one tries. [Status].Backup describes
 // the last backup, and `kith doctor` warns when it is two intervals old.
+//
+// A clock that is ahead, a crash or a full quota can cause extra backups.
 type Backups struct {
 	// Dir is the directory for the backups; it is created if necessary. It should not be on the
 	// disk of the state directory. If it is, a backup fails unless it leaves enough space for the

@@ -108,8 +108,8 @@ type Config struct {
 	// always stays on loopback.
 	//
 	// For an observer or a node that joins, Bind is also the default of Advertise. Start fails if the
-	// node's entry has another address of this machine, or if members on other machines would have to
-	// list the node on loopback.
+	// node's entry names a different address of this machine. It also fails if the node would join
+	// with a loopback address, which members on other machines cannot reach.
 	Bind string
 	// Observer makes this node an observer: it has the whole API and a copy of the state in memory,
 	// but is in no peers list and never votes. It needs only the key, and Join or the voters' list.
@@ -119,6 +119,12 @@ type Config struct {
 	// Start blocks until the cluster exists, or until its context ends. It fails if a member is below
 	// feature level 2, if Name is in the list, or if Dir, BootstrapVoters, WritePeers or Standalone
 	// is set.
+	//
+	// An observer has the guarantees of a member while it reaches the leader, with two exceptions.
+	// Its crash is detected only if the leader and a majority of the voters have been able to reach
+	// its current address. And the cluster forgets an observer that has no session and is silent
+	// for 5 s, which needs a majority; [Node.Members] shows that up to 30 s later. A write in
+	// progress then has an unknown outcome, while Acquire, Join, Lead and Run try again.
 	Observer bool
 	// WritePeers makes the node write the cluster's list to its peers file whenever the list changes.
 	// Unknown keys stay, and edits of the file still apply. A node that joins creates the file if
@@ -153,6 +159,9 @@ type Config struct {
 	// StandaloneUntilListed is like Standalone, but the node keeps looking for a peers file, as it
 	// does with the zero Config. When a file lists it with others, the node halts until it is
 	// restarted: its locks end, and its calls fail with [ErrStateLost].
+	//
+	// The node looks for the file four times a second. It recognizes its entry by the addresses that
+	// the machine had at the start. It uses newer addresses only if a cluster key is beside the file.
 	StandaloneUntilListed bool
 
 	// Cluster is the cluster's name. Nodes with different cluster names refuse each other. Empty
@@ -169,6 +178,9 @@ type Config struct {
 	// The directory identifies the node, even if its name, PID or address changes. It is created
 	// with mode 0700, and belongs to one process at a time. Never copy it, share it or restore it
 	// from a backup: other nodes rely on the votes that it records.
+	//
+	// A file lock keeps other processes out, but some network file systems lack such locks. Without
+	// Dir, nodes on one machine refuse to start if their names and addresses change at once.
 	Dir string
 
 	// Key is the secret cluster key, from [NewKey] or `kith keygen`. Do not print a Config that has
@@ -188,6 +200,11 @@ type Config struct {
 	// a rack. kith spreads votes, and the owner and successor of each shard, over the zones. Empty
 	// means "zone" in the node's entry of the peers list, else the tag "zone", else no zone. A name
 	// has at most 63 letters, digits, dots, dashes and underscores, and begins with a letter or digit.
+	//
+	// If the running nodes are in three zones or more, any one zone can fail. Writes then resume
+	// after one election, rarely two. A voter that is already down counts as a further failure until
+	// it is replaced. The votes spread again when the zone is ready, or up to ten minutes later if
+	// it has failed repeatedly.
 	Zone string
 	// Tags are labels of this node that others see in [membership.Member], at most
 	// membership.MaxTags bytes as JSON. [Node.SetTags] changes them.
@@ -231,7 +248,9 @@ type Config struct {
 	// milliseconds.
 	//
 	// Set the same value on all nodes, observers too. A mixture is safe, but a short session may end
-	// while voters with a longer timeout replace their leader.
+	// while voters with a longer timeout replace their leader, or when its node loses the link to
+	// the leader. That applies to sessions shorter than eight of the voters' timeouts. With a single
+	// voter, one fsync of 0.7 s can end all sessions of one second.
 	ElectionTimeout time.Duration
 	// SessionTTL is how long the cluster keeps this node's ephemeral keys, locks and group memberships
 	// after its last sign of life. The time starts again when the Raft leader changes. 0 means ten
@@ -359,6 +378,9 @@ const (
 // LocalAddr and RemoteAddr. Without them, the locks of a crashed node are released only after the
 // SessionTTL. Connections should also implement syscall.Conn; otherwise kith takes longer to
 // replace dead ones.
+//
+// With syscall.Conn, and only on Linux, a node finds a host that has changed its address within a
+// second. Otherwise TCP's time-outs apply.
 type Network interface {
 	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free
 	// one.

@@ -80,7 +80,8 @@ type ConsensusStatus struct {
 	// that is less than three seconds. Its local reads and watches are at least that old.
 	Behind time.Duration `json:"behind_ns,omitzero"`
 	// WriteWait is how long writes through this node have waited without any being committed,
-	// although there is a leader. It is 0 for the first five seconds, and longer for large values.
+	// although there is a leader. It stays 0 until they have waited five seconds, or longer if the
+	// values are large.
 	WriteWait time.Duration `json:"write_wait_ns,omitzero"`
 	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
 	// than a majority can store them. This node is not at fault, so WriteWait stays 0.

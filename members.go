@@ -18,8 +18,9 @@ import (
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows: first the current members, without changes, then a view
-// after each change. Slow readers get several changes in one view; View.Skipped counts changes that
-// were dropped. The stream ends when ctx ends, or with [ErrClosed] when the node has ended.
+// after each change. Slow readers get several changes in one view. If a reader is more than 1,024
+// changes behind, View.Skipped counts the changes that were dropped. The stream ends when ctx ends,
+// or with [ErrClosed] when the node has ended.
 // [Node.SetTags] causes no view here; see [Node.WatchTags].
 func (n *Node) WatchMembers(ctx context.Context) iter.Seq2[membership.View, error] {
 	return translateViews(n.gossip.Watch(ctx))

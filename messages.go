@@ -53,6 +53,9 @@ func (n *Node) RequestAll(ctx context.Context, subject string, body []byte, opts
 //
 // A peer that is leaving still handles messages until [Node.Members] shows that it has left. From
 // then on, Send treats it as down.
+//
+// A message can be lost if it is sent less than half a round trip before the peer has left, or if it
+// reaches a starting node before that node has called Handle.
 func (n *Node) Send(ctx context.Context, peer, subject string, body []byte, opts ...transport.CallOption) error {
 	return n.messages.Send(ctx, peer, subject, body, opts...)
 }
@@ -99,6 +102,9 @@ func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...t
 // Subscribe does not block: peers learn of the subscription in the background, and again after they
 // restart. [transport.Subscription.Ready] waits until the connected peers know of it. Close the
 // subscription when it is no longer needed.
+//
+// A [transport.LagError] reports lost publications. It arrives once this node reaches the publisher
+// or shares a hub with it, so it can be missing if the publisher ends while it is cut off.
 func (n *Node) Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error) {
 	return n.messages.Subscribe(prefix, opts...)
 }

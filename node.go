@@ -61,7 +61,7 @@ type Node struct {
 	fence      *gossip.Fence
 	strangers  chan membership.Greeting // unknown nodes, which upkeep passes to gossip; capacity 1
 	source     peerlist.Source
-	locations  []kithtype.Location // of the list, the key and the state
+	locations  []kithtype.Location // where the list, the key and the state were found
 	list       *peerlist.List
 	edits      *peerlist.Reconciler
 	search     *locate.FileSearch
@@ -72,10 +72,10 @@ type Node struct {
 	link       *link.Link
 	messages   *messaging.Messenger
 	router     *messaging.Router
-	broadcasts *broadcast.Service // of Broadcast and Query
+	broadcasts *broadcast.Service // implements Broadcast and Query
 	kv         *kv.Store
-	queues     *queue.Manager  // of locks and groups
-	handles    *remote.Handles // of clients
+	queues     *queue.Manager  // this node's slots in locks and groups
+	handles    *remote.Handles // the results of Node.Client
 	services   *services.Owner
 	shards     *shardManager
 	backups    *autobackup.Scheduler
@@ -110,9 +110,8 @@ func (n *Node) Name() string { return n.endpoint.Self.Name }
 // once the list has it.
 func (n *Node) Self() *peers.Peer { return n.endpoint.EntryAt(n.link.Addr().Addr(), n.list.Get()) }
 
-// Sys is not for programs, which call [Node.KV] and [Node.Lock]. It returns the replicated state to
-// other packages of this module, such as httpapi. The result has an internal type, whose methods can
-// change.
+// Sys returns the replicated state, for other packages of this module such as httpapi. The result
+// has an internal type, whose methods can change. Programs call [Node.KV] and [Node.Lock] instead.
 func (n *Node) Sys() remote.Replica { return n.raft }
 
 // KV returns the cluster's keys. Its calls wait for the cluster as [Node.Ready] does.

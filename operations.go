@@ -32,7 +32,7 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 
 // TransferLeader makes the voter with this name the leader of the cluster, or any voter other than
 // the current leader if name is "". It blocks until that voter leads or ctx ends. Writes in
-// progress wait a moment; none fails.
+// progress wait a moment, or about a second if that voter is silent; none fails.
 //
 // Errors: [kv.ErrInvalid] if there is no such voter, transport.ErrUnreachable if it does not
 // answer, the errors of [Node.Ready], and the cause of ctx.

@@ -112,6 +112,9 @@ func (n *Node) Close() error {
 // no quorum, or a handler ignores its context. Leave logs work that does not stop, and returns
 // without waiting for it.
 //
+// For the cluster, Leave has the effect of a crash if there is no majority, or if handing over the
+// vote takes more than five seconds. That also applies once all other nodes have been down together.
+//
 // If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds.
 // The head start is then limited to 250 ms, and the program's work to 1.5 s. If that cuts a step
 // short, Leave returns the cause of ctx.

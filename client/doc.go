@@ -24,5 +24,9 @@
 // [Client.IfHeld] makes a write fail once the lock is no longer held, even if the program was
 // paused and has not noticed. After an error, [OutcomeOf] says whether a change was made.
 //
+// A client with several addresses leaves a silent or stale agent within about ten seconds. If a proxy
+// hides a dead connection, [Client.WaitChange] needs 20 seconds to notice, and streams need 45. A
+// client with one address and no [Client.OnStale] also notices a paused agent only after 45 seconds.
+//
 // Package httpapi is the server, and documents the routes.
 package client

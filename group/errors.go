@@ -40,7 +40,8 @@ var (
 
 func notDone(op, name string, err error) error { return queue.NotDone(op, name, err, "") }
 
-// orderError translates the refusal of a limit, which is how the state machine stores the number of leaders.
+// orderError translates the state machine's error about a different limit into ErrOrder. The state
+// machine stores the number of leaders as the queue's limit.
 func orderError(err error) error {
 	if _, ok := errors.AsType[*queue.LimitError](err); !ok {
 		return err

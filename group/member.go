@@ -79,9 +79,11 @@ func (m *Member) Token() uint64 { return m.slot.Token() }
 // has the values of Join's context. Its Err and Done look at the clock, as in a lock's context.
 func (m *Member) Context() context.Context { return m.slot.Context() }
 
-// Position returns the member's position, as far as this node knows: 0 is the leader's, and -1 means that it is not in the group
-// any more. It does not block. Node.Leave waits for a member behind position 0 only if Wait or Leading has shown
-// that it leads.
+// Position returns the member's position, as far as this node knows: 0 is the leader's, and -1
+// means that it is not in the group any more. It does not block.
+//
+// If several members lead, use Wait or Leading instead. Node.Leave waits for a member after
+// position 0 only if one of those has told it that it leads.
 func (m *Member) Position() int {
 	position, _ := m.slot.Position()
 	return position
@@ -101,24 +103,26 @@ func (m *Member) Wait(ctx context.Context, n int) error {
 	return outcome.With("wait", m.group.name, err, outcome.NotDone)
 }
 
-// Update replaces the member's data. It blocks until that is committed, or until ctx or the node ends. Errors are ErrTooLarge,
-// ErrQuota, the errors of all calls to the cluster, and if the member is not in the group any more, the cause of
-// that.
+// Update replaces the member's data. It blocks until that is committed, or until ctx or the node
+// ends. Errors are ErrTooLarge, ErrQuota, and the errors of all calls to the cluster. If the member
+// is no longer in the group, the error says why.
 func (m *Member) Update(ctx context.Context, data []byte) error {
 	return m.slot.Update(ctx, data)
 }
 
-// Leave ends the member's context and removes the member from the group. It blocks until that is committed, or until ctx or the
-// node ends. If that comes first, the outcome is Unknown, and leaving continues in the background until it succeeds or the session
-// ends. If the membership was lost before, the error is the cause, with the outcome NotDone. Further calls return the same.
+// Leave ends the member's context and removes the member from the group. It blocks until that is
+// committed, or until ctx or the node ends. If ctx or the node ends first, the outcome is Unknown,
+// and leaving continues in the background until it succeeds or the session ends. If the membership
+// was already lost, the error says why, and has the outcome NotDone. Further calls return the same
+// result.
 func (m *Member) Leave(ctx context.Context) error {
 	return outcome.With("leave", m.group.name, m.slot.Leave(ctx), outcome.Unknown)
 }
 
-// Fence identifies the member for kv.IfHeld, which then holds if the member is the leader.
+// Fence identifies the member for kv.IfHeld. That condition holds if the member is the leader.
 func (m *Member) Fence() (kind, name string, token, first uint64) { return m.First(1).Fence() }
 
-// First returns a value for kv.IfHeld, which then holds if the member is among the first n.
+// First returns a value for kv.IfHeld. That condition holds if the member is among the first n.
 func (m *Member) First(n int) First { return First{m, max(n, 1)} }
 
 // First is a member that must be among the first of its group: see [Member.First].

@@ -21,9 +21,9 @@ type MemberInfo struct {
 	Revoked      bool          // it was asked to leave, and has not done so yet
 	Position     int           // 0 is the leader's
 	Session      uint64        // the ID of the session that it belongs to
-	Self         bool          // it belongs to the session of the node or client that reads
-	// TTL is the session TTL, which may have stretched: how long a takeover waits after it has
-	// become silent. A new Raft leader counts it from the start.
+	Self         bool          // it belongs to the session of the caller's node or client
+	// TTL is the TTL of the member's session, which may have stretched. If the member falls silent,
+	// a takeover waits that long. The wait restarts when the Raft leader changes.
 	TTL time.Duration
 
 	// Index repeats Position.
@@ -68,7 +68,7 @@ func (m MemberInfo) String() string {
 // View is a group at one moment.
 type View struct {
 	Members  []MemberInfo // in order; the first one is the leader
-	Revision uint64       // the cluster's
+	Revision uint64       // the cluster's revision at that moment
 }
 
 // Leader returns the first member, and false if there is none.
@@ -99,8 +99,8 @@ func (v View) Find(token uint64) (MemberInfo, bool) {
 type Explanation struct {
 	// Name is the name of the group.
 	Name string
-	// Leaders is how many may lead if the members use [ByPID]. It is 0 if they do not, or if there
-	// are none.
+	// Leaders is how many members may lead, if they use [ByPID]. It is 0 if they do not use it, or
+	// if the group is empty.
 	Leaders int
 	View
 }

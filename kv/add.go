@@ -35,21 +35,23 @@ type AddResult struct {
 	TTL time.Duration
 }
 
-// Add adds delta, which may be negative or 0, to the number in a key. Concurrent calls never conflict,
-// and each takes effect once. The value is a decimal int64, which Get and Typed[int64] read. A key that
-// does not exist, or has expired, counts as 0. A [Lifetime] applies only if the call creates the key:
-// one that exists keeps its own. So a counter without a TTL never gets one, as after a Set without a TTL,
-// or an Add without one that comes after the key has expired. To limit a rate, use package
+// Add adds delta, which may be negative or 0, to the number in a key. Concurrent calls never
+// conflict, and each takes effect once. The value is a decimal int64, which Get and Typed[int64]
+// read. A key that does not exist, or has expired, counts as 0.
+//
+// A [Lifetime] applies only if the call creates the key; an existing key keeps its lifetime. So
+// once a counter exists without a TTL, Add never gives it one. That happens after a Set without a
+// TTL, or if an Add without a TTL recreates an expired key. To limit a rate, use package
 // [github.com/kith-go/kith/ratelimit], which handles that.
 //
 // Add blocks and fails as Set does. If the sum would pass a [Bound], the error contains a *BoundError.
 // A value that is not such a number, or an overflow, fails with ErrInvalid. These errors change
 // nothing. After an unknown outcome, a second call may count twice.
 //
-// It needs feature level 6, and its first use raises the cluster's level, which ends the return to
-// release 0.9.0. While a node runs that or an earlier release, Add fails with ErrInvalid and names the
-// node. Until the level has risen, it also does while a node is down whose release the leader does
-// not know.
+// Add needs feature level 6. Its first use raises the cluster's level, after which you cannot go
+// back to release 0.9.0. While a node runs 0.9.0 or earlier, Add fails with ErrInvalid and names
+// the node. Until the level has risen, it also fails while a node is down and the leader does not
+// know that node's release.
 func (s *Store) Add(ctx context.Context, key string, delta int64, options ...AddOption) (AddResult, error) {
 	op, conditions := newAdd(key, delta, options)
 	r, err := s.change(ctx, "add", key, op, conditions)
@@ -59,8 +61,9 @@ func (s *Store) Add(ctx context.Context, key string, delta int64, options ...Add
 	return AddResult{Sum: r.Ops[0].Sum, Revision: Revision(r.Revision), TTL: millis(r.Ops[0].TtlMs)}, nil
 }
 
-// OpAdd adds to a key as [Store.Add] does, and needs the same feature level in either branch. If it is
-// refused, Commit returns that error: no operation takes effect, and Else does not run in its place.
+// OpAdd adds to a key as [Store.Add] does. It needs the same feature level, whether it is in Then
+// or in Else. If the addition is refused, Commit returns that error: no operation takes effect, and
+// Else does not run instead.
 //
 // Options are bounds and lifetimes. Pass conditions to [Transaction.If]; here they fail with ErrInvalid.
 func OpAdd(key string, delta int64, options ...AddOption) Op {

@@ -12,8 +12,8 @@ import (
 // Delete take conditions on their own key; Of names another key. The zero Condition is invalid.
 type Condition struct{ encoded *statepb.Condition }
 
-// IfRevision holds if the key is at revision r, with 0 if it does not exist. For [Event.Fire] it
-// is the revision at which the event was last fired.
+// IfRevision holds if the key is at revision r. IfRevision(0) holds if the key does not exist. For
+// [Event.Fire], r is the revision at which the event was last fired.
 func IfRevision(r Revision) Condition {
 	return Condition{&statepb.Condition{Revision: uint64(r)}}
 }
@@ -36,22 +36,27 @@ func IfValue(value []byte) Condition {
 // the revision since. The prefix may be empty. Pass the revision of the [Page] or [Snapshot] on which
 // the change is based. A revision that the cluster has not reached fails with ErrInvalid.
 //
-// It also does not hold if the cluster no longer remembers all changes since that revision: by
-// default it keeps the last 16,384 or 8 MiB, of any keys and locks. Read again, and retry.
-// So that expiring keys do not displace these changes too soon, a cluster that has had this condition
-// in the last hour deletes about 20,000 expired keys a second, apart from 1,000 with each write.
+// The condition also fails if the cluster no longer remembers all changes since that revision. By
+// default it keeps the last 16,384 changes or 8 MiB, of all keys and locks together. Read again,
+// and retry.
 //
-// It needs feature level 3, and its first use raises the cluster's level, which ends the return to
-// earlier releases. While a node runs a release before 0.5.0, the call fails with ErrInvalid. Until
-// the level has risen, it also does while a member is down whose release the leader does not know.
+// Expiring keys count as changes too. To keep them from displacing the history too soon, the
+// cluster deletes them more slowly for an hour after each use of this condition: about 20,000 a
+// second, plus 1,000 with each write.
+//
+// IfUnchanged needs feature level 3. Its first use raises the cluster's level, after which you
+// cannot go back to releases that lack that level. The call fails with ErrInvalid while a node runs
+// a release before 0.5.0. Until the level has risen, it also fails while a member is down and the
+// leader does not know that member's release.
 func IfUnchanged(prefix string, since Revision) Condition {
 	return Condition{&statepb.Condition{Test: statepb.Condition_PREFIX_UNCHANGED, Name: prefix, Revision: uint64(since)}}
 }
 
 // Holder is a held lock or a membership of a group: a *lock.Held or a *group.Member.
 type Holder interface {
-	// Fence identifies what is held: kind is "lock" or "group", name is the name of the lock or group, and token is
-	// the fencing token. If first is not 0, a group member must also be among the first members, as many as that.
+	// Fence identifies what is held: kind is "lock" or "group", name is the name of the lock or
+	// group, and token is the fencing token. If first is not 0, a group member must also be among
+	// that many first members.
 	Fence() (kind, name string, token, first uint64)
 }
 

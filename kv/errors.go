@@ -53,8 +53,8 @@ func (e *ConflictError) Error() string { return "kv: conflict: " + e.Wanted.expl
 type BoundError struct {
 	// Key is the name of the key.
 	Key string
-	// Value is its present value, 0 if it does not exist. In a transaction, Value and TTL are what the
-	// operation has found after the earlier ones, although those were undone.
+	// Value is the key's current value, 0 if it does not exist. In a transaction, Value and TTL
+	// include the effects of the earlier operations, although those were undone.
 	Value int64
 	// TTL is the time until the key expires; 0 if it does not exist or does not expire.
 	TTL time.Duration

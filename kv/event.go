@@ -57,8 +57,8 @@ func (e *Event) Fire(ctx context.Context, conditions ...Condition) (Revision, er
 	return 0, replica.Refused(op, e.name, r)
 }
 
-// contradiction returns the error of a Fire that wants two revisions. It reads the event, to name
-// one that does not hold.
+// contradiction returns the error of a Fire whose conditions ask for two different revisions. It
+// reads the event, so that the error can name a condition that does not hold.
 func (e *Event) contradiction(ctx context.Context, wanted, other Revision) error {
 	actual, err := e.Revision(ctx)
 	if err != nil {
@@ -97,9 +97,10 @@ func (e *Event) Wait(ctx context.Context, after Revision) (Revision, error) {
 	})
 }
 
-// WaitChange waits until the key, lock, group or event with this name is no longer at the revision, and returns the
-// revision of the last change, 0 if the cluster has forgotten it. It returns at once if none of them is at the
-// revision. With 0 it waits for the next change. It may return without a change, but misses none.
+// WaitChange waits until the key, lock, group or event with this name has changed since the given
+// revision. It returns the revision of the last change, or 0 if the cluster has forgotten it. It
+// returns at once if nothing with this name is at the given revision. If the revision is 0, it
+// waits for the next change. It may return without a change, but misses none.
 //
 // It blocks as Get does at first, and then until the change or until ctx or the node ends.
 func (s *Store) WaitChange(ctx context.Context, name string, at Revision) (Revision, error) {
@@ -120,7 +121,7 @@ func (s *Store) await(ctx context.Context, op, name string, since Revision, done
 	})()
 	err := s.barrierSince(ctx, op, name, since)
 	select {
-	case <-wake: // by a change that the first call of done takes into account
+	case <-wake: // the first call of done already sees that change
 	default:
 	}
 	for changed := false; err == nil; changed = true {

@@ -10,13 +10,14 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// MaxTxn limits the size of a transaction in bytes: its keys, values and conditions, and a few bytes
-// for each of them. While a transaction is replicated, nothing else is.
+// MaxTxn limits the size of a transaction in bytes: its keys, values and conditions, and a few
+// bytes for each of them. A large transaction delays all other writes while it is replicated.
 const MaxTxn = 8 << 20
 
 // Transaction is a set of operations that take effect together, as one change with one revision.
-// [Store.Commit] sends it, several times if you want. Do not modify values and conditions before
-// Commit has returned. Building a transaction is not safe for concurrent use.
+// [Store.Commit] executes it, and you can commit the same transaction several times. Do not modify
+// values and conditions before Commit has returned. Building a transaction is not safe for
+// concurrent use.
 type Transaction struct {
 	conditions      []Condition
 	then, otherwise []Op
@@ -116,14 +117,14 @@ type FailedCondition struct {
 	Index int
 	// Condition is the condition itself.
 	Condition Condition
-	// Actual is as in [ConflictError], and 0 for [IfHeld].
+	// Actual has the same meaning as in [ConflictError]. It is 0 for [IfHeld].
 	Actual Revision
 }
 
 // String says what the condition wanted, and what it found.
 func (f FailedCondition) String() string { return f.Condition.explain(f.Actual) }
 
-// failed returns the condition of t that a result names, nil if all have held.
+// failed returns the condition of t that has failed according to r, or nil if all conditions held.
 func (t *Transaction) failed(r *statepb.Result) *FailedCondition {
 	if r.Code == statepb.Result_OK {
 		return nil
@@ -177,12 +178,13 @@ func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
 	return result, nil
 }
 
-// txnCommand has the messages of a transaction's command in one allocation.
+// txnCommand combines the protobuf messages of a transaction, so that they need only one
+// allocation.
 type txnCommand struct {
 	command statepb.Command
 	op      statepb.Command_Txn
 	txn     statepb.Txn
-	then    [1]*statepb.Op // enough for most
+	then    [1]*statepb.Op // enough for most transactions
 }
 
 // encode returns t for the log. It opens this node's session if t writes ephemeral keys.

@@ -30,8 +30,9 @@ func (jsonCodec[T]) Decode(data []byte) (value T, err error) {
 	return value, err
 }
 
-// usableCodec returns the codec for one that a program has passed. A nil pointer does not mean JSON,
-// which would store values in another format than the program wants.
+// usableCodec returns the codec to use for the one that a program has passed. Only a nil interface
+// means JSON. A nil pointer does not, or values would be stored in a format that the program did
+// not choose.
 func usableCodec[T any](codec Codec[T]) Codec[T] {
 	if codec == nil {
 		return JSON[T]()
@@ -39,7 +40,7 @@ func usableCodec[T any](codec Codec[T]) Codec[T] {
 	return checkedCodec[T]{codec}
 }
 
-// checkedCodec returns errors where a codec panics because it is a nil pointer.
+// checkedCodec wraps a codec that is a nil pointer, and turns its panics into errors.
 type checkedCodec[T any] struct{ codec Codec[T] }
 
 func (c checkedCodec[T]) Encode(value T) (data []byte, err error) {

@@ -19,11 +19,12 @@ var errChanged = errors.New("kv: the key has changed")
 //
 // Update returns the revision of the write. It blocks and fails as Set does.
 //
-// If more than eight callers on this node update the key, they take turns after a conflict, in no
-// fixed order. fn may block or call Update, because a caller waits for another's turn at most about
-// twice as long as its own last attempt took. While these callers keep winning, they sometimes pause
-// for the time of three updates, so that other nodes can write. Eight or fewer callers never pause,
-// so their loops on the leader can starve the other nodes.
+// If more than eight callers on this node update the same key, they take turns after a conflict, in
+// no fixed order. A caller waits for another caller's turn for at most about twice the time of its
+// own last attempt, so fn may safely block or call Update. While these callers keep winning against
+// other nodes, they sometimes pause for the time of three updates, so that the other nodes can
+// write. Eight or fewer callers never pause. If they loop on the Raft leader, they can starve the
+// other nodes.
 func (s *Store) Update(ctx context.Context, key string, fn func(old []byte) ([]byte, error)) (Revision, error) {
 	u := update{store: s, key: key, compute: func(old Entry) ([]byte, error) { return fn(old.Value) }}
 	return u.run(ctx)
@@ -37,7 +38,7 @@ type update struct {
 	// compute returns the new value. old is zero if the key does not exist. It runs the program's code.
 	compute func(old Entry) ([]byte, error)
 
-	retries bool // it has had a conflict
+	retries bool // this call has had a conflict
 	pace    pace
 }
 
@@ -57,8 +58,9 @@ func (u *update) run(ctx context.Context) (Revision, error) {
 	return revision, err
 }
 
-// round reads the key, and makes an attempt or skips it. The first round never skips, so a caller
-// whose function returns an error does not wait for the turns of others.
+// round reads the key, and then either makes an attempt, or waits for another caller's turn and
+// returns errChanged. The first round never waits for a turn, so a caller whose function returns an
+// error gets that error at once.
 func (u *update) round(ctx context.Context, c contender) (revision Revision, err error) {
 	old, err := u.read(ctx)
 	for err == nil && c.awaitGap(ctx) {
@@ -104,7 +106,7 @@ func (u *update) attempt(ctx context.Context, old Entry) (Revision, error) {
 	revision, err := u.store.Set(ctx, u.key, value, append([]SetOption{unchanged}, u.options...)...)
 	u.pace.attempt = time.Since(began)
 
-	// Another conflict is with a condition of the caller, and would occur again.
+	// Any other conflict comes from one of the caller's conditions, so a retry would fail again.
 	if conflict, ok := errors.AsType[*ConflictError](err); ok && conflict.Wanted == unchanged {
 		return 0, errChanged
 	}

@@ -15,7 +15,8 @@ import (
 type Kind uint8
 
 const (
-	// Written means that the key has a new value or, if Change.Existing is set, had it already.
+	// Written means that the key has a new value. If Change.Existing is set, the value is not new,
+	// but part of the current state.
 	Written Kind = iota + 1
 	// Deleted means that the key was deleted, or ended with its session.
 	Deleted
@@ -58,13 +59,17 @@ const maxChanges = 256
 
 // Watch streams the changes of all keys that begin with prefix, which may be empty.
 //
-// If after is 0, the stream begins with the current state: each key as a change that is Written and Existing,
-// in order, and then Synced. All changes after Synced's revision follow. If after is not 0, the stream begins
-// with the first change after that revision. Changes are complete and in order. If the cluster no longer
-// remembers some of them, because after is too old or the reader is too slow, or if the cluster has not
-// reached the revision because it lost its state, there is a Resync, and the current state follows. While it is
-// being read, the node keeps it in memory, also values that have been replaced since. There is no Resync if a
-// new cluster has already passed the given revision.
+// If after is 0, the stream begins with the current state. It yields each key in order, as a change
+// that is Written and Existing, and then Synced. All later changes follow. If after is not 0, the
+// stream begins with the first change after that revision. Changes are complete and in order.
+//
+// The cluster may no longer remember some changes, because after is too old or the reader is too
+// slow. The stream then yields Resync, followed by the current state. It does the same if after is
+// higher than the cluster's revision, because the cluster has lost its state. It cannot detect such
+// a loss if the new cluster has already passed that revision.
+//
+// While the reader is reading the current state, the node keeps that state in memory, including
+// values that have been replaced since.
 //
 // Watch blocks as Get does at first. From then on it reads this node's copy, also while there is no majority.
 // If the node loses its state or is removed, the stream waits, and continues when the node is a member again.
@@ -92,7 +97,7 @@ type watcher struct {
 	ctx   context.Context
 	name  string // the prefix or, if exact is set, the key
 	exact bool
-	seen  uint64 // the revision up to which the reader has everything
+	seen  uint64 // the reader has all changes up to this revision
 	yield func(Change, error) bool
 
 	changed <-chan uint64
@@ -103,7 +108,8 @@ var errStopped = errors.New("kv: the reader stopped")
 
 // run returns why the stream ends.
 func (w *watcher) run() error {
-	// Also for one key: only Subscribe gives the revision, which spares a quiet key a Resync.
+	// Use Subscribe even for a single key. Only Subscribe reports the revision of a change, which
+	// lets the watcher of a rarely changed key skip ahead without a Resync.
 	changed, cancel := w.replica.Subscribe(w.name)
 	defer cancel()
 	w.changed = changed
@@ -113,7 +119,7 @@ func (w *watcher) run() error {
 	}
 	for err == nil {
 		select {
-		case <-changed: // sendChanges finds this one
+		case <-changed: // drop the signal: sendChanges is about to find that change
 		default:
 		}
 		var more bool
@@ -122,7 +128,7 @@ func (w *watcher) run() error {
 		}
 		var revision uint64
 		if revision, err = replica.Wait(w.ctx, w.replica, changed); revision > 0 {
-			w.seen = max(w.seen, revision-1) // no change before it matches, even if the history is gone
+			w.seen = max(w.seen, revision-1) // no earlier change matches, so the history before it is not needed
 		}
 	}
 	return err

@@ -14,8 +14,9 @@ import (
 // pointer mean no option.
 type SetOption interface{ setOption() SetOption }
 
-// Lifetime limits how long a key exists: see [TTL] and [Ephemeral]. A key with both is deleted at
-// the earlier end. A write without either makes the key permanent again, except for [Store.Add].
+// Lifetime limits how long a key exists: see [TTL] and [Ephemeral]. A key with both is deleted as
+// soon as either one ends. A write without either makes the key permanent again, except for
+// [Store.Add].
 type Lifetime struct {
 	ephemeral bool
 	ttl       time.Duration
@@ -23,7 +24,10 @@ type Lifetime struct {
 
 // TTL deletes the key this long after the write, and never earlier, apart from the error of the
 // clocks' rates. It can be late while there is no leader, after an outage or a restart, and for
-// seconds when very many keys expire. ttl must be positive and is rounded up to milliseconds.
+// seconds when very many keys expire. A million keys take about 50 s if the cluster has used
+// [IfUnchanged] in the last hour, as the journals of clients do.
+//
+// ttl must be positive and is rounded up to milliseconds.
 func TTL(ttl time.Duration) Lifetime { return Lifetime{ttl: ttl} }
 
 // Ephemeral deletes the key when the session of the node that writes it ends: when the node leaves,
@@ -70,7 +74,7 @@ func (s *Store) DeletePrefix(ctx context.Context, prefix string, conditions ...C
 	return int(r.Ops[0].Deleted), Revision(r.Revision), nil
 }
 
-// change commits one operation. Conditions without a key are about that of the operation.
+// change commits one operation. A condition that names no key applies to the operation's key.
 func (s *Store) change(ctx context.Context, what, name string, op Op, conditions []Condition) (*statepb.Result, error) {
 	t := &Transaction{then: []Op{op}}
 	for _, c := range conditions {

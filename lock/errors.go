@@ -35,7 +35,7 @@ var (
 	ErrReleased = queue.ErrLeft
 	// ErrRevoked means that the holder was asked to release the lock, with Revoke. The next one gets it only after that.
 	ErrRevoked = queue.ErrRevoked
-	// ErrLost means that the lock was released for the holder by others.
+	// ErrLost means that another caller has released the lock on the holder's behalf.
 	ErrLost = queue.ErrLost
 )
 
@@ -62,7 +62,8 @@ func (e *HeldError) Error() string {
 // Is reports whether target is ErrHeld.
 func (e *HeldError) Is(target error) bool { return target == ErrHeld }
 
-// LimitError is returned if the name of [As] is in the queue of the lock with another limit.
+// LimitError is returned if the name given to [As] already has a slot in the lock's queue, with a
+// different limit.
 type LimitError struct {
 	// Wanted is the limit of this call, and Actual the limit of the slot in the queue.
 	Wanted, Actual uint64

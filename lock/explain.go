@@ -22,12 +22,12 @@ type Contender struct {
 	Data         []byte // see [Data]; owned by the caller
 	// Age is the time since it joined the queue.
 	Age      time.Duration
-	Revoked  bool   // it was asked to release the lock, and has not done so yet
+	Revoked  bool   // the holder was asked to release the lock, and has not done so yet
 	Position int    // among holders and waiters; 0 is the first holder
 	Session  uint64 // the ID of the session that it belongs to
-	Self     bool   // it belongs to the session of the node or client that reads
-	// TTL is the session TTL, which may have stretched: how long a takeover waits after it has
-	// become silent. A new Raft leader counts it from the start.
+	Self     bool   // it belongs to the session of the caller's node or client
+	// TTL is the TTL of the contender's session, which may have stretched. If the contender falls
+	// silent, a takeover waits that long. The wait restarts when the Raft leader changes.
 	TTL time.Duration
 }
 
@@ -87,8 +87,8 @@ func (l *Lock) Explain(ctx context.Context) (Explanation, error) {
 	return l.read(ctx, "explain", holders|waiters, l.updateTime)
 }
 
-// updateTime brings the agreed time, and with it the ages, up to date. No slot has the token 0, so
-// the command changes nothing.
+// updateTime commits a command that changes nothing, to bring the agreed time and thus the ages up
+// to date. The command names the token 0, which no slot has.
 func (l *Lock) updateTime(ctx context.Context) error {
 	_, err := l.queues.Replica().Propose(ctx, &statepb.Command{Op: &statepb.Command_UpdateSlot{
 		UpdateSlot: &statepb.UpdateSlot{Queue: l.queue()},
@@ -114,7 +114,7 @@ func (l *Lock) read(ctx context.Context, op string, wanted parts, catchUp func(c
 
 	if err != nil {
 		failure := outcome.With(op, l.name, err, outcome.NotDone).(*outcome.Error)
-		failure.Outcome = outcome.NotDone // also if the command of updateTime may be committed
+		failure.Outcome = outcome.NotDone // even if updateTime's command is committed, it changes nothing
 		return e, failure
 	}
 	return e, nil

@@ -21,14 +21,16 @@ func (h *Held) Token() uint64 { return h.slot.Token() }
 // ErrReleased, ErrRevoked, ErrLost, kith.ErrSessionEnded, kith.ErrClosed, or the reason why
 // consensus has stopped on the node. It has the values of Acquire's context.
 //
-// Its Err and Done look at the clock, and end it and all contexts derived from it if the session's
-// deadline has passed. A derived context does not look itself, and can end late in a busy process
-// or after a pause. So ask this context before each step, or derive a new one for each.
+// The context's Err and Done methods check the clock. If the session's deadline has passed, they
+// end the context and all contexts derived from it. A derived context does not check the clock
+// itself, so it can end late in a busy process or after a pause. Check this context before each
+// step, or derive a new one for each step.
 func (h *Held) Context() context.Context { return h.slot.Context() }
 
-// Release ends the context and releases the lock. It blocks until that is committed, or until ctx or the node ends. If
-// that comes first, the outcome is Unknown, and releasing continues in the background until it succeeds or the session
-// ends. If the lock was lost before, the error is the cause, with the outcome NotDone. Further calls return the same.
+// Release ends the context and releases the lock. It blocks until that is committed, or until ctx
+// or the node ends. If ctx or the node ends first, the outcome is Unknown, and releasing continues
+// in the background until it succeeds or the session ends. If the lock was already lost, the error
+// says why, and has the outcome NotDone. Further calls return the same result.
 func (h *Held) Release(ctx context.Context) error {
 	return outcome.With("release", h.name, h.slot.Leave(ctx), outcome.Unknown)
 }

@@ -50,6 +50,11 @@
 // further shards, except one now and then as a trial. A fault that all workers share does not make
 // any node unready. [Set.Status] shows all of that.
 //
+// Calls wait for a shard whose load hangs, until the [LoadTimeout]. If a new version of your program
+// hangs while it loads, each updated worker blocks one shard. An owner counts as unreachable only if
+// the nodes of most other workers cannot call it. A slow key does not delay other shards if the set
+// has two handlers or more, but all shards share the limits of a connection and of waiting bytes.
+//
 // # Limits of the quarantine
 //
 // A shard that crashes its process is quarantined after five crashes at the earliest. Each crash
@@ -82,5 +87,6 @@
 // # State
 //
 // [OpenMachine] keeps state that follows a shard to its next owner, also after a crash. [Do] applies
-// an event to it exactly once, from any node. [Reshard] changes the number of shards.
+// an event to it exactly once, from any node. [Reshard] changes the number of shards. The cluster
+// forgets a set's count when the last worker has gone, but journals keep their count.
 package shard

@@ -57,7 +57,8 @@ func StrictRequestIDs() MachineOption {
 // Each write has a checksum of the results of the write before it. If a replay gets other results,
 // the shard still runs, and kith doctor warns for a week. The checksum has 16 bits, and ignores the
 // order of the characters in a result with its own JSON encoding. Repaired journals, and the writes
-// of releases before 0.8.0, have none.
+// of releases before 0.8.0, have none. The check omits each owner's last write, and journals without
+// results.
 func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply func(state *State, event Event) Result, options ...MachineOption) (*Machine[State, Event, Result], error) {
 	o := machineOptions{journal: journal.Options{Result: reflect.TypeFor[Result]()}}
 	for _, option := range options {

@@ -40,11 +40,12 @@ const (
 // [ErrDrainTimeout] or [ErrLoadTimeout]. The next owner starts only after fn has returned, or after
 // the node's session has ended. A worker never runs fn twice at the same time for one shard.
 //
-// If fn returns nil earlier, the worker keeps the shard, and its handler keeps serving. If fn
-// returns an error or panics, Run logs that and passes the shard to its successor. A worker whose
-// shards keep failing gets no others, except for a trial. If they run well elsewhere, its node is not
-// ready. A shard that keeps failing or killing its owners is quarantined; see [Set.Retry]. If the
-// node loses its session, Run joins again.
+// If fn returns nil before the shard drains, the worker keeps the shard, and its handler keeps
+// serving. If fn returns an error or panics, Run logs that and passes the shard to its successor. A
+// worker whose shards keep failing gets no further shards, except one now and then as a trial. If
+// the same shards run well on other workers, the worker's node is not ready. A shard that keeps
+// failing, or keeps crashing its owners, is quarantined; see [Set.Retry]. If the node loses its
+// session, Run joins again.
 //
 // Run blocks until ctx ends or the node leaves. Then it drains all its shards, and returns nil. It
 // waits for that up to four seconds longer than [DrainTimeout]. If functions are still running
@@ -95,19 +96,19 @@ type worker struct {
 	revisions   revisionTimes
 	mailbox     *mailbox
 	session     replica.Session // of the latest attempt to join
-	firstID     uint64          // 0 until its first localMember has ended
+	firstID     uint64          // the ID of the first localMember; 0 until that has ended
 	lastPlanned time.Time       // when the last localMember that was in a plan has ended
-	absent      time.Duration   // from then until the latest attempt to join
+	absent      time.Duration   // the time from lastPlanned to the latest attempt to join
 
 	// These belong to the current localMember.
 	flaps      rules.Flaps
 	history    rules.History
-	remembered *record.Plan    // the last one seen, in any session
-	left       map[uint64]bool // its workers that have left in order, by ID
-	pauses     map[int]pause   // of its shards in quarantine, by index
+	remembered *record.Plan    // the last plan seen, in any session
+	left       map[uint64]bool // the workers of that plan that have stopped in an orderly way, by ID
+	pauses     map[int]pause   // the pauses of that plan's quarantined shards, by index
 	yielded    error           // see checkCount
 
-	unready atomic.Pointer[string] // the last error, while it makes its node unready
+	unready atomic.Pointer[string] // the last error, if it makes the node unready
 
 	mu      sync.Mutex   // guards the fields below
 	running map[int]bool // shards whose function or handlers have not returned
@@ -130,8 +131,8 @@ func newWorker(ctx context.Context, s *Set, fn func(context.Context, *Shard) err
 	return w
 }
 
-// run serves until the worker has stopped. It leaves a goroutine behind only if functions are stuck
-// or the cluster does not answer; that one releases their shards and leaves the group later.
+// run serves until the worker has stopped. If functions are stuck or the cluster does not answer,
+// it leaves a goroutine behind, which later releases their shards and leaves the group.
 func (w *worker) run() error {
 	defer context.AfterFunc(w.replica.Context(), w.stop)()
 
@@ -178,9 +179,9 @@ func (w *worker) serve() error {
 
 		switch {
 		case err == nil || w.ctx.Err() != nil:
-		case w.set.client && (w.hasLostSession() || errors.Is(err, outcome.ErrSessionEnded)): // only its program can renew it
+		case w.set.client && (w.hasLostSession() || errors.Is(err, outcome.ErrSessionEnded)): // only the client can renew its session
 			return err
-		case m == nil && w.firstID != 0 && errors.Is(err, outcome.ErrQuota): // others may free some
+		case m == nil && w.firstID != 0 && errors.Is(err, outcome.ErrQuota): // retry: other users may free some of the quota
 		case m == nil && !queue.Temporary(err):
 			return err
 		}
@@ -232,8 +233,8 @@ func (w *worker) join() (*localMember, error) {
 	return newLocalMember(w, session, slot), nil
 }
 
-// nextSession returns the session to join in. The worker of a client stays in its first one, and
-// waits until it can rely on that again.
+// nextSession returns the session in which the worker joins the group. A client's worker keeps its
+// first session, and waits until it has a valid lease in that session again.
 func (w *worker) nextSession() (replica.Session, error) {
 	if w.set.client && w.session.ID != 0 {
 		_, err := w.set.queues.Lease(w.ctx, w.session)
@@ -258,7 +259,7 @@ func (w *worker) hasLostSession() bool {
 	return w.session.ID != 0 && w.session.Context.Err() != nil
 }
 
-// checkLimits calls Set.checkLimits, unless the worker only returns after a loss of its session.
+// checkLimits calls Set.checkLimits, unless the worker is rejoining after it has lost its session.
 func (w *worker) checkLimits(id uint64) (err error) {
 	if w.firstID == 0 {
 		w.replica.View(func(m *state.Machine) { err = w.set.checkLimits(m, id) })
@@ -273,7 +274,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 		before = entry.Load()
 	}
 	w.setRunning(s.index, true)
-	returned := s.slot.BeginFunction(s.slot.Context()) // slow drains and loads have findings of their own
+	returned := s.slot.BeginFunction(s.slot.Context()) // not the shard's context: slow drains and loads have their own findings
 
 	finish := func(err error) {
 		if err != nil {
@@ -294,7 +295,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 	}
 
 	w.wg.Go(func() {
-		var err error = panicError("the function called runtime.Goexit") // unless it returns
+		var err error = panicError("the function called runtime.Goexit") // replaced if the function returns
 		defer func() {
 			if value := recover(); value != nil {
 				err = panicError(fmt.Sprintf("the function panicked: %v\n%s", value, debug.Stack()))

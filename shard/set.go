@@ -21,12 +21,12 @@ import (
 // returns one. It is safe for concurrent use.
 type Set struct {
 	manager *Manager
-	queues  *queue.Manager // of the node or the client that works
+	queues  *queue.Manager // the queues of the node or client that runs the workers
 	client  bool
 	name    string
 	count   int
-	group   string // of the workers; also the subject of calls
-	invalid error  // calls return it
+	group   string // the name of the workers' group, and the subject of calls
+	invalid error  // an invalid argument or option, which all calls return
 
 	routes atomic.Pointer[routes] // nil until the set is known to exist
 
@@ -65,7 +65,7 @@ func (m *Manager) Set(name string, count int, options ...Option) *Set {
 	return s
 }
 
-// ClientSet is Set for a client of this node, whose workers take their slots in queues.
+// ClientSet is like Set, but for a client of this node. queues is the client's manager of slots.
 // Applications call Client.Shards.
 func (m *Manager) ClientSet(queues *queue.Manager, name string, count int, options ...Option) *Set {
 	s := m.Set(name, count, options...)
@@ -116,8 +116,8 @@ type Owner struct {
 // Owner returns the owner of the shard that a key belongs to. It does not block: it reads this
 // node's copy of the state, which can be old on a node that is cut off.
 //
-// Errors: [ErrNoOwner], [ErrNoWorkers], [ErrCount], [ErrInvalid], and why the node has no state.
-// The result has the index in any case.
+// The errors are [ErrNoOwner], [ErrNoWorkers], [ErrCount], [ErrInvalid], or an error that says why
+// the node has no state. The result's Index is set even after an error.
 func (s *Set) Owner(key string) (Owner, error) {
 	const op = "find the owner in shards"
 	index := s.Of(key)

@@ -16,10 +16,10 @@ import (
 // Shard is a shard that this node owns, for one call of the function of [Set.Run]. Its methods are
 // safe for concurrent use, and do not block.
 type Shard struct {
-	// Each call uses these, so they share a line of the processor's cache.
+	// Every call uses these fields, so they are kept together in one cache line.
 	mu      sync.Mutex // guards the next four fields
 	handler transport.Handler
-	running int             // calls
+	running int             // the number of running calls
 	closed  bool            // new calls are refused
 	horizon origin.Stamp    // see package origin
 	ctx     context.Context // a child of the slot's
@@ -38,7 +38,7 @@ type Shard struct {
 	endCalls context.CancelCauseFunc
 
 	started        atomic.Bool // the function has called Handle or Draining, or has returned
-	signaled       atomic.Bool // it has called Handle or Draining
+	signaled       atomic.Bool // the function has called Handle or Draining
 	onTrial        atomic.Bool // calls wait, because the function is likely to fail at once
 	draining       chan struct{}
 	signalDraining func()
@@ -47,7 +47,7 @@ type Shard struct {
 
 	// done is closed when the function has returned and the shard is idle.
 	done   chan struct{}
-	failed atomic.Pointer[error] // of the function; see failure
+	failed atomic.Pointer[error] // the function's error; see failure
 }
 
 // newShard returns a shard whose context is a child of parent.
@@ -95,7 +95,7 @@ func (s *Shard) Fence() (kind, name string, token, first uint64) {
 // handlers may still be running.
 func (s *Shard) Draining() <-chan struct{} {
 	s.signal()
-	if s.ctx.Err() != nil { // the goroutine that does this may still wait for a CPU
+	if s.ctx.Err() != nil { // the context's AfterFunc also does this, but may still be waiting for a CPU
 		s.refuseCalls()
 		s.signalDraining()
 	}
@@ -106,7 +106,8 @@ func (s *Shard) Draining() <-chan struct{} {
 // The subject of a request is its key. Calls run concurrently. Their contexts end as the contexts of
 // other handlers do, and also when the shard is lost. A second Handle replaces the handler.
 //
-// A handler that calls shards must pass its context on, so that they answer it while they drain.
+// A handler that calls other shards must pass its context to those calls. The other shards then
+// answer even while they drain.
 func (s *Shard) Handle(h transport.Handler) {
 	s.mu.Lock()
 	s.handler = h
@@ -196,7 +197,7 @@ func (s *Shard) checkIdle() {
 	}
 }
 
-// isClosed reports whether a channel that is only ever closed has been.
+// isClosed reports whether c is closed. Nothing may ever be sent on c.
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

@@ -22,9 +22,9 @@ import (
 // [FailFast] is set. Peers learn of a new handler within about a round trip. Call also has the
 // errors of Request.
 //
-// In a fleet, the hubs report the handlers, and ErrNoHandler takes a tenth of a second at the first
-// call of a subject. Among equal handlers, Call prefers those to which it has a connection, and
-// opens further ones in the background.
+// In a fleet, this node asks the hubs for the handlers, so the first call of a subject takes a
+// tenth of a second to fail with ErrNoHandler. Among equal handlers, Call prefers nodes to which it
+// has a connection, and connects to further ones in the background.
 func (m *Messenger) Call(ctx context.Context, subject string, body []byte, opts ...CallOption) (Message, error) {
 	o := applyOptions(opts)
 	request := Message{Subject: subject, Header: o.header, Body: body}
@@ -113,7 +113,8 @@ type callResult struct {
 	err   error
 }
 
-// add records an attempt. One that did not run does not replace one that may have run.
+// add records the result of an attempt. If an earlier attempt may have run, it keeps that result
+// instead of one that certainly did not run.
 func (r *callResult) add(reply Message, err error) {
 	if errors.Is(r.err, outcome.ErrUnknown) && outcome.Of(withOutcome(err, outcome.NotDone)) == outcome.NotDone {
 		return

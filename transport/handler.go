@@ -40,16 +40,19 @@ func Concurrency(n int) HandleOption { return func(o *handleOptions) { o.concurr
 // Queue limits how many requests wait while Concurrency is reached; further ones fail with
 // ErrOverloaded. The default is 16,384. Streams are never queued.
 //
-// While the queue is so long that callers keep giving up during their calls, requests that are about
-// to time out are passed over. With Concurrency(1) these never run: they time out, or fail with
-// ErrOverloaded. No request passes a message from Send. See also InOrder.
+// If the queue is so long that callers keep giving up while their calls run, the handler skips
+// requests that are about to time out, and runs newer ones first. With Concurrency(1), skipped
+// requests never run: they time out, or fail with ErrOverloaded. A request never overtakes a
+// message from Send. See also InOrder.
 func Queue(n int) HandleOption { return func(o *handleOptions) { o.queue = n } }
 
-// InOrder passes over no waiting request, even if it is about to time out. Under overload, the
-// handler may then work only for callers that are about to leave. Each shard has its own order.
+// InOrder makes the handler run waiting requests strictly in order, even those that are about to
+// time out. Under overload, the handler may then work only for callers that are about to give up.
+// Each shard has its own order.
 func InOrder() HandleOption { return func(o *handleOptions) { o.inOrder = true } }
 
-// Priority determines which handler Messenger.Call chooses: that with the lowest value. The default is 50.
+// Priority determines which handler Messenger.Call chooses. The lowest value wins. The default is
+// 50.
 func Priority(n int) HandleOption { return func(o *handleOptions) { o.priority = n } }
 
 // TimeLimit ends the context of each call of the handler after d. The caller gets a *RemoteError with the code
@@ -271,7 +274,7 @@ func (s *service) work(c *call) {
 	}
 }
 
-// next frees the place of a call that has run, and returns a queued one that takes it, or nil.
+// next records that a call has finished, and returns the next queued call to run, or nil.
 func (s *service) next(finished *call) *call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -282,13 +285,14 @@ func (s *service) next(finished *call) *call {
 	}
 
 	c := s.calls.next()
-	for more := s.calls.next(); more != nil; more = s.calls.next() { // its lane may have room again, too
+	for more := s.calls.next(); more != nil; more = s.calls.next() { // the finished call may also have unblocked its shard's lane
 		s.m.workers.run(more)
 	}
 	return c
 }
 
-// unfinished counts the calls that run or wait: either the late ones or the others.
+// unfinished counts the calls that run or wait. If late is true, it counts only late calls (see
+// call.late), and otherwise only the others.
 func (s *service) unfinished(late bool) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

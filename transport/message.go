@@ -16,9 +16,10 @@ type Message struct {
 	Subject string
 	// Header may be nil. Do not modify the header of a message that you received.
 	Header Header
-	// Body belongs to the receiver, except that all subscriptions of a node share the body
-	// of a publication. A caller may reuse its body as soon as the call has returned. A handler must
-	// not modify the body of a reply that it has returned, except in its next call with Concurrency(1).
+	// Body belongs to the receiver, except that all subscriptions of a node share the body of a
+	// publication. A caller may reuse its body as soon as the call has returned. A handler must not
+	// modify the body of a reply after returning it. Only a handler with Concurrency(1) may reuse
+	// that body, in its next call.
 	Body []byte
 }
 
@@ -36,11 +37,12 @@ type Middleware func(next Handler) Handler
 // Caller sends a request to a peer. It fails as Messenger.Request does.
 type Caller func(ctx context.Context, peer string, request Message) (reply Message, err error)
 
-// CallerMiddleware wraps a Caller. It may call next once or never, and again after an error whose outcome is NotDone.
-// An error that it returns after next has at least the outcome of that request.
+// CallerMiddleware wraps a Caller. It need not call next. It may call next again only after an
+// error whose outcome is NotDone. If it returns its own error after calling next, that error still
+// reports that the request ran or may have run.
 //
-// It sees each attempt of [Messenger.Call]. If that finds no node to ask, the peer is "", and next
-// returns the error of the call at once.
+// It sees each attempt of [Messenger.Call]. If Call finds no node to ask, the peer is "", and next
+// returns Call's error at once.
 type CallerMiddleware func(next Caller) Caller
 
 // CallOption changes one call. Nil means no option.
@@ -69,8 +71,8 @@ func WithHeader(h Header) CallOption { return func(o *callOptions) { o.header = 
 // First ends RequestAll after n replies without an error, and cancels the other requests.
 func First(n int) CallOption { return func(o *callOptions) { o.first = n } }
 
-// To makes RequestAll ask these peers instead of all. A nil slice means no option, so all are asked;
-// with an empty slice that is not nil, none is.
+// To makes RequestAll ask only these peers. A nil slice is ignored, so all peers are asked. With an
+// empty slice that is not nil, no peer is asked.
 func To(peers ...string) CallOption { return func(o *callOptions) { o.to = peers } }
 
 // Idempotent makes Call ask the next node, too, if the first one may have run the request without replying.

@@ -36,7 +36,8 @@ type Config struct {
 	// are skipped.
 	Handlers []Middleware
 	Callers  []CallerMiddleware
-	// Outermost, if not nil, wraps Handlers, except for calls by key. It is for the node itself.
+	// Outermost, if not nil, is middleware outside of Handlers. It does not see calls by key. Only
+	// the node itself sets it.
 	Outermost Middleware
 	// SetUp, if not nil, ends when the program has registered its handlers. Until then, a message from
 	// Send that has no handler waits for one, within Limits.Inbound and up to 16,384 messages. It is
@@ -62,33 +63,37 @@ type Config struct {
 
 // Limits bound the work in progress. A zero field selects the default.
 type Limits struct {
-	// Message is the maximum size of a body in bytes: 64 MiB.
+	// Message is the maximum size of a body in bytes. The default is 64 MiB.
 	Message int
-	// Backlog is roughly how many bytes may wait to be sent in one connection before calls fail with ErrOverloaded:
-	// 64 MiB. Set it to several times Message if large messages are sent concurrently. Replies of
-	// 256 KiB or more have a backlog of the same size to themselves.
+	// Backlog is roughly how many bytes may wait to be sent in one connection before calls fail
+	// with ErrOverloaded. The default is 64 MiB. Set it to several times Message if large messages
+	// are sent concurrently. Replies of 256 KiB or more have a separate backlog of the same size.
 	Backlog int
-	// PublishBacklog is how many bytes of publications may wait in one connection, Backlog at most.
-	// Publications beyond it are dropped, and the subscribers receive a LagError: 8 MiB.
+	// PublishBacklog is how many bytes of publications may wait in one connection, at most Backlog.
+	// Further publications are dropped, and the subscribers receive a LagError. The default is 8
+	// MiB.
 	PublishBacklog int
-	// InFlight is how many requests to one peer may wait for replies: 65,536.
+	// InFlight is how many requests to one peer may wait for replies. The default is 65,536.
 	InFlight int
-	// Inbound is how many bytes of requests may wait for handlers or be processed by them
-	// before further ones are refused with ErrOverloaded: 256 MiB.
+	// Inbound is how many bytes of requests may wait for handlers or be processed by them. Further
+	// requests are refused with ErrOverloaded. The default is 256 MiB.
 	Inbound int
-	// StreamWindow is how many bytes of one stream may wait for their reader: 1 MiB.
+	// StreamWindow is how many bytes of one stream may wait for their reader. The default is 1 MiB.
 	StreamWindow int
-	// Streams is how many streams one connection may have open: 1024. Package forward has its own limit.
+	// Streams is how many streams one connection may have open. The default is 1,024. Package
+	// forward has its own limit.
 	Streams int
-	// Prefixes is how many prefixes one connection may subscribe to: 100,000. At a hub, it also
-	// limits the handlers that a node offers and the subjects that it calls at a time. Those
-	// beyond it are logged as a warning, and take effect within seconds once there is room.
+	// Prefixes is how many prefixes one connection may subscribe to. The default is 100,000. At a
+	// hub, it also limits how many handlers each node offers, and how many subjects it calls at a
+	// time. Entries beyond the limit cause a warning in the log, and take effect within seconds
+	// once there is room.
 	Prefixes int
 }
 
 const mebi = 1 << 20
 
-// maxBytes bounds the limits on waiting bytes. Two such amounts fit into an int, also with 32 bits.
+// maxBytes is the highest value of the limits that count waiting bytes. Twice this value still fits
+// into an int, even on 32-bit systems.
 const maxBytes = min(1<<40, math.MaxInt/2)
 
 func (l Limits) withDefaults() (Limits, error) {
@@ -122,7 +127,7 @@ type Messenger struct {
 	log    *slog.Logger
 	late   *late.Meter // nil outside a node
 
-	loopback *peerConn // dialed, to this node itself
+	loopback *peerConn // this node's connection to itself
 
 	started  time.Time
 	lastID   atomic.Uint64 // of requests, streams and subscriptions: no ID is used twice

@@ -119,10 +119,10 @@ type answer struct {
 	err    error
 }
 
-// deliver passes an answer to the caller, if that still waits.
+// deliver passes an answer to the caller, if the caller is still waiting.
 func (c *peerConn) deliver(id uint64, a answer) {
 	if ch, ok := c.pending.remove(id); ok {
-		ch <- a // has room
+		ch <- a // never blocks: the channel has a buffer
 	}
 }
 
@@ -134,14 +134,14 @@ func (c *peerConn) request(ctx context.Context, request Message) (a answer, sent
 	}
 	// The channels are reused. Measured gain: 20 % more requests per second with 512 callers.
 	id, ch := c.m.lastID.Add(1), c.m.answers.Get().(chan answer)
-	defer c.m.answers.Put(ch) // after the only answer, or when there will be none
+	defer c.m.answers.Put(ch) // by then the channel is empty, and no answer can arrive
 	if err := c.pending.add(id, ch, c.m.config.Limits.InFlight); err != nil {
 		return answer{err: notSent(err)}, false
 	}
 	p := packet{kind: kindRequest, id: id, value: left, subject: request.Subject, header: request.Header, body: request.Body}
 	if err := c.send(p); err != nil {
 		if _, ok := c.pending.remove(id); !ok {
-			<-ch // Closed has taken the channel, and sends an answer
+			<-ch // the connection has closed meanwhile, and sends an answer on ch
 		}
 		return answer{err: notSent(err)}, false
 	}
@@ -190,8 +190,8 @@ func notSent(err error) error {
 // returns nil when a live connection has accepted the message: whether it arrives and finds a handler is not
 // reported. Send has the same errors as Request. After an error, nothing was sent.
 //
-// A peer that has called Drain counts as down, so Send waits for its next run. Once this node drains,
-// too, Send to such a peer fails at once.
+// A peer that has called Drain counts as down, so Send waits until that peer has restarted. If this
+// node is draining too, Send to such a peer fails at once.
 func (m *Messenger) Send(ctx context.Context, peer, subject string, body []byte, opts ...CallOption) error {
 	o := applyOptions(opts)
 	msg := Message{Subject: subject, Header: withTrace(ctx, o.header), Body: body}

@@ -8,6 +8,13 @@
 //
 // Garbage collection near GOMEMLIMIT, and other processes on the same processors, add to the delay.
 //
+// # Which delays count
+//
+// Nodes measure their own delays, and report them to each other. A delay counts only if it repeats,
+// so a single pause of the process does not. A report expires when its sender falls silent. A delay
+// that a node learns from a handshake or from gossip only extends time-outs, and the time for which
+// an empty node listens (S1). A node cannot allow for a member that it has not heard from.
+//
 // # What a delay costs
 //
 // A write takes up to six delays. So does each move of a shard, and restoring the balance after a
@@ -16,6 +23,27 @@
 //
 // Package client leaves an agent whose reads take five seconds for a faster one, and its shards
 // then move.
+//
+// # Limits of the promises
+//
+// docs/design/promises.md says which loads a busy program survives. A load is the number of
+// computing goroutines for each processor. Those promises have these limits:
+//
+//   - A sudden jump beyond 48 can cost each node a session. With five voters, or on a node without
+//     a vote, a jump beyond 32 can do so if the voters are busy too.
+//   - A jump to several hundred can leave nodes unready for 45 s or more. Beyond the limit that
+//     docs/design/performance.md has measured, even a stretched session can end.
+//   - The sessions of clients and handles do not stretch. They need a TTL of about twelve
+//     scheduling delays, or twice that to outlast a silent leader.
+//   - HTTP requests, Leave, Retire, drains and health checks keep their time limits. If writes take
+//     longer, a node leaves without handing over its leadership, and Retire fails.
+//   - Gossip can briefly mark a busy node as unreachable.
+//   - A busy leader takes more than five seconds to hand over if the load jumps past 48, or if
+//     leadership has moved recently. It does not hand over while all other voters are far away or
+//     have much slower disks.
+//   - Observers can lose their sessions if the leader fails within a second of getting busy.
+//   - Among five voters, one slow follower does not stretch the sessions of the other nodes. So
+//     those sessions can end if the leader and a second fast voter fail or get very busy at once.
 package late
 
 import (

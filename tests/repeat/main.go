@@ -18,7 +18,11 @@
 // of its directory can change a run. A test must use a single synctest bubble, and no real sockets.
 // Goroutines switch only where they block or yield, so data races need the race detector.
 //
-// If the patches do not fit the installed Go, Repeat says so and uses Go's own scheduler.
+// The first build takes two minutes. If the patches do not fit the installed Go, Repeat says so and
+// uses Go's own scheduler. There, as under "go test", a seed decides only the setup and the random
+// numbers of faults and clients.
+//
+// The flag -mutation NAME switches on a deliberate bug of internal/mutation.
 package main
 
 import (

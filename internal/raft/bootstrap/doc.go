@@ -60,7 +60,7 @@
 // not lead to must fit the list: it has or had the list's other peers at the same addresses
 // ([History]). If it does not, or if one name belongs to two live nodes, the node waits while that
 // cluster expects it. A cluster that does not know its whole history is joined after 30 seconds,
-// unless such a peer runs.
+// unless a peer of the list runs that the cluster does not know.
 //
 // A node that has formed a cluster alone all the same, because it was cut off, stops serving it when
 // the older one turns up ([Bootstrapper.Supersede]). [Config.NoBootstrap] prevents even that.
@@ -105,6 +105,35 @@
 // The risk: if the absent ones belong to a cluster with data, there are two clusters afterwards. If one of them
 // became a member in an earlier attempt, and one of the named voters has lost its disk since, a second record can
 // replace that attempt. Raft stays correct within each cluster; the operator has to remove the directories of one.
+//
+// # Limits
+//
+// Without [Config.NoBootstrap], empty nodes can form a second cluster if their lists name no running
+// member, and one of these applies:
+//
+//   - No member or observer dials them within two seconds, or the only member that does stops
+//     before they have asked it.
+//   - A host is replaced within a second, and round trips exceed 300 ms, or 100 ms if no voter is
+//     left.
+//   - Their state is in memory, or their list has several peers on loopback.
+//
+// A single such node halts when the older cluster reaches it.
+//
+// A node with a list and addresses to join follows its own list if none of those addresses answers
+// in its first two seconds. With kith's Config.Expect, if one node gets another IP address before
+// the cluster has formed, you may have to restart the others.
+//
+// If two clusters have the same key and label, a reused address can lead an empty node to the wrong
+// one:
+//
+//   - A node whose list has no other peer joins the cluster that dials it, or halts if it has
+//     formed a cluster. An address to join leads to whichever cluster answers there.
+//   - The node joins after 30 s if its other peers do not run yet, and the cluster does not know
+//     its whole history. That is so if the cluster was restored, recovered or formed before 0.5.0,
+//     or has dropped over 256 entries. The node also joins after 30 s if its other peers do not run
+//     and both lists have the same host names.
+//   - Calls of an empty node can reach a node of the other cluster, until gossip has dialled that
+//     node.
 //
 // # Structure
 //

@@ -48,7 +48,7 @@ type core struct {
 
 	// The Raft loop publishes these for other goroutines.
 	knownLeader atomic.Uint64 // a copy of lead
-	knownTerm   atomic.Uint64 // a copy of term, which is set before a vote leaves this node
+	knownTerm   atomic.Uint64 // a copy of term; updated before this node sends a vote
 	allowance   published[session.Allowance]
 	observers   atomic.Pointer[observerList]
 	announces   atomic.Bool   // this node may be paced, so it announces its interests
@@ -58,14 +58,14 @@ type core struct {
 	writeWait   atomic.Int64 // see checkWrites
 	leaderless  atomic.Int64 // see noteLeaderless
 	repair      atomic.Int64 // see condition.Facts
-	// isolated: this voter's large packets are lost, and it reaches no majority.
+	// isolated means that this voter's large packets are lost, and it reaches no majority.
 	isolated atomic.Bool
 	// overloadedUntil is the time, by the clock, until which the leader counts as overloaded.
 	overloadedUntil atomic.Int64
 	ran             atomic.Int64 // see noteRun; nanoseconds since created
-	advanced        atomic.Int64 // the same for noteAdvance
+	advanced        atomic.Int64 // see noteAdvance; nanoseconds since created
 
-	mu         sync.RWMutex       // guards machine and the next two, which only change while raftMu is held
+	mu         sync.RWMutex       // guards machine and the next two fields; writers also hold raftMu
 	peersLists []*statepb.Cluster // see PeersLists
 	readClock  readClock
 
@@ -75,8 +75,9 @@ type core struct {
 	leaderLost  uint64 // the tick at which the last leader was lost
 	announced   announced
 	stretchedBy session.Reason // for the status
-	// live: this node has applied everything that was committed before it started. The timeline
-	// begins there, because other nodes have recorded the rest with the right time.
+	// live means that this node has applied everything that was committed before it started. Only
+	// later entries go into the timeline, because this node does not know when the earlier ones
+	// happened.
 	live bool
 }
 
@@ -85,7 +86,8 @@ type core struct {
 type driver interface {
 	// pass does everything that is due.
 	pass(tick bool)
-	// sendToLeader sends a frame to another node that leads. It returns false if it was not queued.
+	// sendToLeader sends a frame to the leader, which is another node. It returns false if the
+	// frame was not queued.
 	sendToLeader(kind link.Kind, body []byte) bool
 	// sendFrame does the same for any voter.
 	sendFrame(to uint64, kind link.Kind, body []byte) bool
@@ -96,10 +98,11 @@ type driver interface {
 	// entryApplied is called after each entry, with the answers for all nodes. mu is held.
 	entryApplied(e *pb.Entry, answers []state.Answer)
 
-	// requestRenewal asks the leader to renew a session. It returns false if there is none, or no
-	// connection to it. It does not need raftMu.
+	// requestRenewal asks the leader to renew a session. It returns false if there is no leader, or
+	// no connection to it. It does not need raftMu.
 	requestRenewal(request session.Request) bool
-	// delegateWrite has another goroutine write what waits for the disk. It does not need raftMu.
+	// delegateWrite has another goroutine write the pending changes to the disk. It does not need
+	// raftMu.
 	delegateWrite()
 	// diskProblem says why the node cannot write at present, "" if it can. It does not need raftMu.
 	diskProblem() string
@@ -130,15 +133,16 @@ func newCore(cfg Config) *core {
 	return c
 }
 
-// tryProcess does a pass of the Raft loop in the calling goroutine. If another one is doing that, it
-// returns at once, and a further pass follows. Compared with waking the loop for each frame, that
-// makes a third more linearizable reads per second, and up to a quarter more lock operations.
+// tryProcess runs a pass of the Raft loop in the calling goroutine. If another goroutine is in a
+// pass, tryProcess returns at once, and a further pass follows. Compared with waking a loop
+// goroutine for each frame, this gives a third more linearizable reads per second, and up to a
+// quarter more lock operations.
 func (c *core) tryProcess() {
 	c.tryPass()
 	c.driver.delegateWrite()
 }
 
-// tryPass is tryProcess for a goroutine that goes on to write what the pass has left for the disk.
+// tryPass is like tryProcess, but the caller must write the pass's changes to the disk itself.
 func (c *core) tryPass() {
 	c.passDue.Store(true)
 	if !c.raftMu.TryLock() {
@@ -165,7 +169,7 @@ func (c *core) processTick() {
 // process does everything that is due. raftMu is held.
 func (c *core) process(tick bool) {
 	defer func() {
-		if p := recover(); p != nil { // most likely of raft, because of an impossible state
+		if p := recover(); p != nil { // most likely raft has found an impossible state
 			c.fail(fmt.Errorf("panic: %v", p))
 		}
 	}()
@@ -175,8 +179,8 @@ func (c *core) process(tick bool) {
 	c.driver.pass(tick)
 }
 
-// setLeader records the current leader, which may be raft.None. Requests go to a new one again,
-// because the former one may never answer (S8).
+// setLeader records the current leader, which may be raft.None. It sends pending requests to a new
+// leader again, because the former one may never answer (S8).
 func (c *core) setLeader(term, lead uint64) {
 	if lead == raft.None && c.lead != raft.None {
 		c.leaderLost = c.tick
@@ -239,8 +243,9 @@ func (c *core) call(ctx context.Context, fn func()) error {
 	return c.wait(ctx, done)
 }
 
-// later queues fn for the Raft loop, on behalf of a frame of this size. It blocks while the inbox
-// is full. The caller wakes the loop, or calls tryProcess.
+// later queues fn for the Raft loop. size is that of the frame that fn processes, and counts
+// towards the inbox's limit. later blocks while the inbox is full. The caller must then wake the
+// loop, or call tryProcess.
 func (c *core) later(size int, fn func()) {
 	c.inbox.put(c.ctx.Done(), size, func(w *work) { w.calls = append(w.calls, fn) })
 }
@@ -267,7 +272,8 @@ func (c *core) timedOut(ctx context.Context) error {
 	return cause
 }
 
-// wait blocks until c delivers. Its errors are those of calls that have done nothing.
+// wait blocks until ready delivers, or until ctx or the replica ends. Its errors have the outcome
+// NotDone.
 func (c *core) wait(ctx context.Context, ready <-chan struct{}) error {
 	select {
 	case <-ready:

@@ -24,6 +24,16 @@ import (
 //
 // Observers do the same (observer_divergence.go). A follower that finds a contradiction may have
 // the only copy of acknowledged writes. It halts, and keeps its state.
+//
+// These cases are not detected:
+//
+//   - A node that starts with an older copy of its directory finds that out only if the other
+//     members have a leader at that time, and the node was not the only voter.
+//   - If two nodes use copies of one directory, the later one reports that only once they reach
+//     each other.
+//   - A snapshot from a forked leader can replace a follower's state unnoticed, if the follower's
+//     keys and the history of changes have both changed since the fork.
+//   - An observer that restarts has nothing to compare, and follows the current leader.
 
 // fingerprintBytes is how much of an entry is hashed. An entry begins with the agreed time, and the
 // proposer and number of its first command.

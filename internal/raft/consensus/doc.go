@@ -105,6 +105,8 @@
 // but ending a session needs proof of the crash: a FIN on an idle connection (sentinels.go). A node
 // that merely falls silent is handled by time-outs.
 //
+// A firewall that refuses connections on behalf of a live leader causes needless elections.
+//
 // # Half failures
 //
 // In a half failure, a node still answers but cannot do its work. Voters exchange reports about
@@ -112,6 +114,43 @@
 // transfers leadership to a voter that reaches more voters than it does. Each node detects by
 // itself that its disk hangs or that no entries arrive, and then stops renewing sessions. It also
 // stops renewing a session if it has not applied that session's latest lock grant in time.
+//
+// # Limits under half failures
+//
+// docs/design/promises.md promises that the cluster works around a half failure within 15 s. It can
+// take longer in these cases:
+//
+//   - The locks of a longer or stretched session pass on correspondingly later.
+//   - If a round trip and an fsync together take 40 to 800 ms, a takeover can take 15 s longer. If
+//     fsyncs take 250 ms or more, writes and findings can take 30 s.
+//   - Nodes do not relay Raft's messages. So a learner or observer that cannot reach the leader
+//     stays out of service. So does a voter, unless another leader would reach more voters.
+//   - A node must receive the writes that it has missed before its own writes return. On a narrow
+//     link, its session can end meanwhile. A leader with narrow links is not replaced while its
+//     entries keep arriving.
+//   - After two recent moves of leadership, further moves wait; see package handover.
+//   - If a node's writes do not reach the leader, its locks pass on one second later for each
+//     64 KiB in its largest batch.
+//
+// It also promises that kith doctor names the node at fault. But the doctor cannot tell a blocked
+// port from a very busy node, and it misses a blocked logger while there is nothing to log.
+//
+// Finally, it promises that a node without a fault keeps its duties, and that leadership settles.
+// The exceptions are:
+//
+//   - A node that is slow or catching up can lose its session if the grant or revocation of one of
+//     its locks is among the entries that it has not applied.
+//   - Replacing a leader can outlast sessions that have not stretched. Slow disks stretch them only
+//     once there are writes.
+//   - While a move of leadership waits, a follower without a working link to the leader can lose
+//     its session.
+//   - A client that renews through a node with a fault or a slow link can lose its session.
+//   - When a worker is lost, restoring the balance can move the shards of other nodes. If the
+//     owners of a shard lose three sessions, the shard is suspected of crashing them.
+//   - Sudden delays beyond the election timeout cause elections until the timeouts have adapted.
+//   - If the leader or most voters get busy, leadership can move as the load begins and ends.
+//   - Replacing a leader can take several elections. A voter whose links flap can cause several
+//     too, and lose its vote twice.
 //
 // # Nodes that do not vote
 //

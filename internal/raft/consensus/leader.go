@@ -19,7 +19,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// recordLife is how long a reported planner.Record is valid. A leader repeats it while it applies.
+// recordLife is how long a reported planner.Record is valid. A leader keeps reporting a record for
+// as long as it is relevant.
 const recordLife = time.Minute
 
 // leader is the state of a member while it leads. Each election creates a new one, and the loss of
@@ -29,19 +30,21 @@ type leader struct {
 	leaderInputs
 	resigned bool
 
-	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
+	// termCommitted means that the leader has applied an entry of its own term. ledSince is the
+	// tick at which it did.
 	termCommitted bool
 	ledSince      uint64
-	// Its pending entries have waited since waitingSince, after the index waitingAt.
+	// The leader's pending entries, those after the index waitingAt, have waited since
+	// waitingSince.
 	waitingAt    uint64
 	waitingSince time.Duration
-	proposed     backlog.Backlog // when they were in the log
+	proposed     backlog.Backlog // when the pending entries were added to the log
 
 	queue       batchQueue
 	refused     bool          // raft accepts no proposals until the next tick
 	inFlight    int           // entries that are proposed and not applied
-	proposedAt  time.Duration // the latest of them
-	appliedAt   time.Duration // the latest entry that was applied
+	proposedAt  time.Duration // when the latest entry was proposed
+	appliedAt   time.Duration // when the latest entry was applied
 	ownEntry    bool          // the latest entry has no commands of other nodes
 	batchDelay  batchDelay
 	commitDelay commitDelay
@@ -51,8 +54,8 @@ type leader struct {
 	patience election.Patience
 
 	leases   session.Leases
-	deferred []renewals // until the next tick
-	// early has the latest renewal of each session until termCommitted.
+	deferred []renewals // renewals that wait for the next tick
+	// early keeps the latest renewal of each session that arrives before termCommitted is set.
 	early   map[uint64]renewals
 	crashes crash.Reports
 
@@ -79,12 +82,13 @@ type follower struct {
 	history    planner.History
 	distance   time.Duration // the shortest round trip to it, 0 before the first
 
-	// These are of the last call of judge.
+	// These fields are set by the last call of judge.
 	verdict.Judgement
 	role  planner.Role
 	match uint64
 
-	// These are of its last report: its arrival, what this node had applied, and handover.Voter.Behind.
+	// These fields describe the follower's last report: when it arrived, the index that this node
+	// had applied at that time, and the value for handover.Voter.Behind.
 	reportedAt        time.Duration
 	committedAtReport uint64
 	behind            bool
@@ -114,7 +118,7 @@ func (l *leader) resign() {
 	}
 }
 
-// isCurrent reports whether l still leads. Work that l has put off must check that before it acts.
+// isCurrent reports whether l still leads. Deferred work must check that before it acts.
 func (l *leader) isCurrent() bool { return !l.resigned }
 
 // isMajorityWith reports whether this node and another one are a majority of the voters, outside a
@@ -140,8 +144,9 @@ func (l *leader) follower(id uint64) *follower {
 	return f
 }
 
-// anyRecord returns a random member that has failed, or 0. Over several reports the voters learn of
-// all such members, so that an election does not end a probation (S6).
+// anyRecord returns a random member that has failed and its record, or 0. Each report carries one
+// such record, so over time the voters learn all of them. A new leader can then continue the
+// members' probations (S6).
 func (l *leader) anyRecord() (uint64, planner.Record) {
 	for id, f := range l.followers {
 		if record, ok := f.history.Record(); ok {
@@ -191,7 +196,7 @@ func (l *leader) beginLeading() {
 	l.termCommitted, l.ledSince = true, l.tick
 	l.leases.Track(l.machine, l.clock())
 	l.renewEarly()
-	l.inbox.do(func() { // reports may have arrived before
+	l.inbox.do(func() { // crash reports may have arrived earlier in this term
 		if !l.isCurrent() {
 			return
 		}
@@ -210,7 +215,7 @@ func (l *leader) judge() {
 		f := l.follower(id)
 		e := l.links.Evidence(f.link)
 		e.Connected, e.Patience = e.Connected && f.contact.Connected, e.Patience+f.response
-		// Snapshots that keep failing bring a member nothing.
+		// A member whose snapshots keep failing does not count as receiving.
 		e.Receiving = (e.Receiving || f.transfer != nil && f.transfer.sent.Load() > 0) && f.snapshotFailures < 2
 		if f.paced {
 			e.Patience += 2 * timeouts.PacedHeartbeat
@@ -232,8 +237,9 @@ func (l *leader) judge() {
 	}
 }
 
-// reportToLearners sends a report to the learners that lack committed entries or are not heard, and
-// to all during an overload or while a node is late. Raft's messages show a learner none of these.
+// reportToLearners sends a report to the learners that lack committed entries or are silent. During
+// an overload, or while a node is busy, it sends one to all learners. A learner cannot learn of
+// these conditions from Raft's messages.
 func (l *leader) reportToLearners() {
 	toAll := l.queued.Load() || l.late.Cluster() >= timeouts.Tick
 	for _, f := range l.followers {

@@ -39,8 +39,9 @@ import (
 //     a later time. Messages without writes cause no step: they may have waited in a connection
 //     until a partition healed, and would look like those of a restarted leader.
 //   - adopt follows the leader's statements once the member has applied an entry of that term.
-//     Observers call it for each view from the leader. The first statement of a term replaces the
-//     estimate. Later ones move it forward if it is behind.
+//     Observers call it for each view from the leader, which they get at each election and on each
+//     new connection. The first statement of a term replaces the estimate. Later ones move it
+//     forward if it is behind.
 //
 // Two corrections keep the estimate close to the leader's:
 //
@@ -55,7 +56,8 @@ import (
 // subtracts from an estimate must treat a negative result as 0.
 //
 // Reads compute the remaining TTL of a key from a separate estimate, readClock. It follows only the
-// applied entries, and starts over with the first new time of each term.
+// applied entries, and starts over with the first new time of each term. If an entry arrives
+// late, reads show TTLs that are too long by that delay.
 
 // leaderTimeField is the number of the protobuf field that carries the leader's estimate. Raft's
 // messages do not define this field, so raft and releases before 0.11.0 ignore it.

@@ -19,8 +19,8 @@ import (
 // retryTicks is timeouts.Retry in ticks.
 const retryTicks = uint64(timeouts.Retry / timeouts.Tick)
 
-// startLoop starts the ticks and two workers. The store has one batch written at a time, so one
-// worker is always free for the inbox.
+// startLoop starts the ticks and two workers. Only one batch is written to the disk at a time, so
+// one worker is always free for the inbox.
 func (m *member) startLoop() {
 	m.wg.Go(func() {
 		ticker.Run(m.ctx, m.timer.Step(), func() {
@@ -36,7 +36,7 @@ func (m *member) startLoop() {
 				m.work()
 			}
 			stop()
-			m.writeBatches() // of the last pass
+			m.writeBatches() // the changes of the last pass
 		})
 	}
 }
@@ -101,7 +101,7 @@ func (m *member) pass(tick bool) {
 	}
 }
 
-// advance does what raft asks for, until the rest waits for the disk or for other nodes.
+// advance does what raft asks for, until all remaining work waits for the disk or for other nodes.
 func (m *member) advance() (err error) {
 	for err == nil && m.takesPart() {
 		m.startReads()
@@ -147,7 +147,7 @@ func (m *member) onTick() {
 	m.noteLeaderless()
 	m.warnNoLeader()
 	m.tickRaft()
-	if m.lead != m.id { // what a leader has put into its log needs no repetition
+	if m.lead != m.id { // a leader's own proposals are in its log, and need no retry
 		m.proposals.RetryOverdue(m.tick)
 	}
 	m.repeatCrashReports()
@@ -168,7 +168,7 @@ func (m *member) onTick() {
 func (m *member) step(msg *pb.Message) {
 	from := m.peer(msg.GetFrom())
 	if from == nil {
-		return // it has left the cluster since
+		return // the sender has left the cluster in the meantime
 	}
 
 	if t := msg.GetType(); m.hung && (t == pb.MsgHeartbeat || t == pb.MsgReadIndex || t == pb.MsgPreVote) {
@@ -195,15 +195,15 @@ func (m *member) step(msg *pb.Message) {
 			m.lostClaims = lostClaims{}
 		}
 	case pb.MsgPreVote:
-		// The leader has stepped down. Raft would ignore it for an election timeout, which is long on
-		// a late node.
+		// A request for a pre-vote from the leader shows that it has stepped down. Raft would
+		// ignore such requests for an election timeout, which is long on a busy node.
 		if msg.GetFrom() == m.lead && msg.GetTerm() > m.term {
 			_ = m.node.ForgetLeader() // fails only for messages of other nodes
 		}
 	case pb.MsgReadIndex:
-		// Before it has committed in its own term a leader does not know what is committed. Raft
-		// delays such requests itself, except those to a single voter (S10). The other node asks
-		// again.
+		// A leader does not know the commit index until it has committed an entry of its own term.
+		// Raft delays read requests until then, except in a cluster with a single voter (S10). So
+		// drop the request; the other node asks again.
 		if m.leader == nil || !m.leader.termCommitted && !mutation.Bug(mutation.ReadBeforeFirstEntry) {
 			return
 		}
@@ -236,14 +236,15 @@ func (m *member) step(msg *pb.Message) {
 		// same term again, with other entries (S4). Pre-votes must not overtake the votes.
 		m.deliverAfterSync(msg)
 	case pb.MsgTimeoutNow:
-		// Raft drops it while a committed change of the configuration waits for the disk.
+		// Raft would drop this message while a committed change of the configuration waits for the
+		// disk. So keep it until all committed entries are applied.
 		m.timeoutNow = msg
 	default:
 		m.stepRaft(msg)
 	}
 }
 
-// stepRaft passes a message to raft that was checked, or is this node's own.
+// stepRaft passes a message to raft. The message has been checked, or comes from this node.
 func (m *member) stepRaft(msg *pb.Message) {
 	switch kind := msg.GetType(); {
 	case kind == pb.MsgPreVote:

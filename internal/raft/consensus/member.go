@@ -34,10 +34,12 @@ type member struct {
 	*core
 	*roster
 	store *store.Store
-	// unwritten is the batch that no worker has taken yet, and writeDue wakes one for it.
+	// unwritten is the next batch for the disk, until a worker takes it. writeDue wakes a worker
+	// for it.
 	unwritten atomic.Pointer[store.Batch]
 	writeDue  chan struct{}
-	// snapshotProblem says what this node lacks to write its snapshots.
+	// snapshotProblem says which shortage, such as of disk space, keeps this node from writing
+	// snapshots.
 	snapshotProblem store.Problem
 
 	limits       messageLimits
@@ -51,14 +53,14 @@ type member struct {
 	proposeNext *time.Timer
 	// committedAtStart is the commit index that was on disk.
 	committedAtStart uint64
-	// hasReplayed is set when it has been applied.
+	// hasReplayed is set when the log has been applied up to committedAtStart.
 	hasReplayed bool
 
 	halting   bool // see failAfter
-	postponed bool // applying has let a write go first
+	postponed bool // applying was postponed so that a disk write could go first
 	// These wait for the disk; see disk.go.
 	unapplied  []*pb.Message // raft's requests to apply entries
-	timeoutNow *pb.Message   // a handover to this node that waits for them
+	timeoutNow *pb.Message   // a transfer of leadership to this node, which waits until those are applied
 	results    []results
 	withheld   map[uint64]*pb.Message // appends that announce a commit, by receiver
 
@@ -69,7 +71,8 @@ type member struct {
 	campaign    election.Campaign
 	campaignDue *time.Timer // nil unless this node is about to campaign
 	echo        echo
-	// lastingTTL follows shortestTTL when the holders have had time to renew with it.
+	// lastingTTL is shortestTTL, but rises only after the holders have had time to renew with the
+	// new TTL.
 	lastingTTL time.Duration
 	ttlFloor   timeouts.Floor
 
@@ -88,8 +91,8 @@ type member struct {
 }
 
 // Start opens the state of the replica and takes part in Raft. It blocks while it reads the state.
-// Damaged or lost state is outcome.ErrStateLost, intact state that it must not use a *HaltError;
-// other errors are those of the disk.
+// It returns outcome.ErrStateLost for damaged or lost state, and a *HaltError for intact state that
+// must not be used. Other errors come from the disk.
 func Start(cfg Config) (*Replica, error) {
 	if cfg.SnapshotBytes == 0 {
 		cfg.SnapshotBytes, cfg.TrailBytes = 64<<20, 16<<20
@@ -203,7 +206,7 @@ func (m *member) startRaft() (err error) {
 		Applied:                   m.applied,
 		MaxSizePerMsg:             maxAppendBytes,
 		MaxCommittedSizePerReady:  4 << 20,
-		MaxUncommittedEntriesSize: maxUncommittedBytes, // the window stops earlier
+		MaxUncommittedEntriesSize: maxUncommittedBytes, // the window of bytes in flight is reached before this limit
 		MaxInflightMsgs:           maxInflightAppends,
 		MaxInflightBytes:          64 << 20, // also limits what waits for the disk of a follower
 		CheckQuorum:               true,
@@ -233,7 +236,7 @@ func (m *member) close() error {
 
 	closePipes()
 	m.wg.Wait()
-	closePipes() // the loop may have opened some
+	closePipes() // the loop may have opened more in the meantime
 	return m.store.Close()
 }
 

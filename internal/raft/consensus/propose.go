@@ -12,16 +12,16 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// Propose proposes a command and returns its result when this node has applied it. It is sent again
-// when the leader changes, and applied once (S8). Propose blocks until there is a result, ctx ends,
-// or the replica does. It reads cmd until it returns, and keeps nothing of it. Under load it waits in
-// the share of fair.Client(ctx).
+// Propose proposes a command and returns its result when this node has applied it. The command is
+// sent again when the leader changes, and applied once (S8). Propose blocks until there is a
+// result, or until ctx or the replica ends. It does not retain cmd after it has returned. Under
+// load, the clients of a node get equal shares of the queue; fair.Client(ctx) names the client.
 //
 // Errors are *outcome.Error with ErrTooLarge, ErrOverloaded, ErrNoQuorum while there is no leader,
 // the cause of ctx, ErrClosed, ErrRemoved or ErrStateLost. Their outcome is Unknown if the command
 // was sent to a leader, else NotDone. Refusals of the state machine are in the result's code. The
-// result is read-only. A command that needs a higher feature level has that raised first, or fails
-// with ErrInvalid.
+// result is read-only. If the command needs a higher feature level, Propose first has the level
+// raised, and fails with ErrInvalid if that is impossible.
 func (c *core) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
 	if ctx.Err() != nil {
 		return nil, c.failed(context.Cause(ctx), outcome.NotDone)
@@ -69,16 +69,16 @@ func (c *core) result(call *proposal.Call) (*statepb.Result, error) {
 	result := call.Result()
 	switch result.GetCode() {
 	case statepb.Result_SPENT, statepb.Result_OVERRUN, statepb.Result_UNKNOWN_PROPOSER:
-		// An earlier attempt may have been applied and its result forgotten. A member that has lost its
-		// registration by a removal has stopped, with that as the cause.
+		// An earlier attempt may have been applied and its result forgotten. If the member was
+		// removed, its replica has stopped, and that cause is the better error.
 		refusal := fmt.Errorf("the cluster refused the sequence number (%v)", result.GetCode())
 		return nil, c.failed(cmp.Or(context.Cause(c.ctx), refusal), unknownIf(call.Tries() > 1))
 	}
 	return result, nil
 }
 
-// forwardProposals sends queued commands to another node that leads, after this node's registration
-// unless that is nil. What cannot be sent now is sent again later.
+// forwardProposals sends queued commands to the leader, which is another node. If registration is
+// not nil, it sends that first. Batches that cannot be sent now are retried later.
 func (c *core) forwardProposals(registration []byte) {
 	batch := registration
 	if batch == nil {

@@ -17,14 +17,14 @@ const (
 	// that has arrived meanwhile is better than many small ones, which cost every voter a sync
 	// each.
 	maxEntryDelay = 5 * time.Millisecond
-	// From a round trip of minDistance to the majority, that wait costs more than it saves. Then up
-	// to entriesPerRoundTrip entries overlap.
+	// If the round trip to a majority takes minDistance or more, waiting for the entry in flight
+	// costs more than it saves. The leader then keeps up to entriesPerRoundTrip entries in flight.
 	minDistance         = 500 * time.Microsecond
 	entriesPerRoundTrip = 16
 )
 
-// proposeBatches proposes queued commands. Batches that other nodes have sent to a former leader
-// are dropped: they send them again to the next one.
+// proposeBatches proposes queued commands. If this node no longer leads, it drops the batches that
+// it has received; their senders retry at the next leader.
 func (m *member) proposeBatches(received [][]byte) {
 	switch {
 	case m.leader != nil:
@@ -53,14 +53,14 @@ func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 	}
 }
 
-// proposeDelay returns how long the leader waits before it proposes the next entry, and false if
-// there is none or it cannot be taken now.
+// proposeDelay returns how long the leader waits before it proposes the next entry. It returns
+// false if there is nothing to propose, or if the leader cannot propose now.
 func (l *leader) proposeDelay() (time.Duration, bool) {
 	q, own := &l.queue, l.proposals.Queued()
 	switch {
 	case l.refused || l.patience.IsSilent():
 		return 0, false
-	case l.hung || l.store.IsFull(): // a pass follows the write
+	case l.hung || l.store.IsFull(): // the end of the disk write triggers another pass
 		return 0, false
 	case own == 0 && q.next() == nil:
 		return l.sweepDelay()
@@ -81,7 +81,8 @@ func (l *leader) schedulePropose() {
 	}
 }
 
-// passAfter asks for a pass of the Raft loop. It replaces an earlier request with a delay.
+// passAfter asks for a pass of the Raft loop after delay. A delayed request replaces the previous
+// delayed request.
 func (l *leader) passAfter(delay time.Duration) {
 	if delay == 0 {
 		l.inbox.wake()
@@ -107,7 +108,8 @@ func (m *member) registration() []byte {
 func (l *leader) nextEntry() [][]byte {
 	q := &l.queue
 	l.ownEntry = q.batches.Len() == 0
-	// Last, because locks are granted in this order and the others were requested earlier.
+	// This node's own batches go last: locks are granted in the order of the entry, and the other
+	// nodes' batches were sent earlier.
 	for own := l.proposals.NextBatch(l.tick); own != nil; own = l.proposals.NextBatch(l.tick) {
 		q.push(own)
 	}
@@ -120,15 +122,17 @@ func (l *leader) nextEntry() [][]byte {
 	return batches
 }
 
-// isRegistration looks at the first bytes: batches with commands begin with the ID of a proposer.
-// So does the registration of an observer, which needs no entry of its own.
+// isRegistration reports whether a batch is a member's registration, judging by its first byte.
+// Batches with commands begin with the ID of a proposer. So does an observer's registration, which
+// needs no entry of its own, and so does not count here.
 func isRegistration(batch []byte) bool { return len(batch) == 0 || batch[0] != 1<<3 }
 
 // proposeEntry proposes an entry with the given batches, the agreed time, and the sessions that
 // end, which only a leader may decide (S7). It returns false if raft refuses it.
 func (l *leader) proposeEntry(batches [][]byte) bool {
-	// The first entries of a term need the time, too: their TTLs would otherwise count from the last
-	// entry before. An estimate that is behind does no harm, because agreed time never goes back.
+	// Even the first entries of a term need the time. Otherwise the TTLs in them would count from
+	// the previous entry. An estimate that is behind does no harm, because agreed time never goes
+	// back.
 	now := l.agreedTime.now(l.clock())
 
 	size := 64
@@ -149,7 +153,7 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	// Raft refuses proposals while this node transfers leadership.
 	if err := l.node.Step(&pb.Message{Type: pb.MsgProp.Enum(), From: new(l.id), Entries: entries}); err != nil {
 		l.log.Debug("raft refused a proposal", "error", err)
-		l.proposals.Retry(l.tick) // other nodes send theirs to the next leader
+		l.proposals.Retry(l.tick) // other nodes resend their batches to the next leader
 		l.queue.refused()
 		l.refused = true
 		return false

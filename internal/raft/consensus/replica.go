@@ -22,8 +22,8 @@ type Config struct {
 	// Name and PID are those of this node in the current peers list. The cluster records them.
 	Name string
 	PID  uint32
-	// Incarnation grows with each start of this node. If the clock that it comes from was set back,
-	// the replica finds a higher one.
+	// Incarnation grows with each start of this node. It comes from the wall clock. If that clock
+	// was set back, the replica chooses a higher value.
 	Incarnation uint64
 
 	// FS and Dir contain the log and the snapshots. An empty Dir means memory, which only a cluster
@@ -32,21 +32,22 @@ type Config struct {
 	Dir string
 
 	// Dial connects to a member, does the handshake, and returns the identity of the other side. It
-	// dials the address addr, or the current one of the member if that is "". The connection of a
-	// probe is nil.
+	// dials addr, or the member's current address if addr is "". For a probe, it returns a nil
+	// connection.
 	Dial func(ctx context.Context, to *statepb.Member, addr string, purpose link.Purpose) (net.Conn, link.Identity, error)
 	// Notifier is notified of changes; required.
 	Notifier *Notifier
 	// Clock returns the time since any moment, including suspend (S11); required.
 	Clock func() time.Duration
-	// Late has the scheduling delay of this node, and gets those that others report. It may be nil.
+	// Late measures this node's scheduling delay, and receives the delays that other nodes report.
+	// It may be nil.
 	Late *late.Meter
 	Log  *slog.Logger
-	// Timeline records what people may want to know later; nil discards it.
+	// Timeline records notable events for operators; nil discards them.
 	Timeline *timeline.Log
 
-	// ElectionTimeout is how long a leader may be silent where nothing is slow: from 100 ms to
-	// timeouts.Election, which 0 means.
+	// ElectionTimeout is how long a leader may be silent in a cluster without delays. It is between
+	// 100 ms and timeouts.Election. 0 means timeouts.Election.
 	ElectionTimeout time.Duration
 	// SessionTTL is how long the cluster keeps the session of a silent node. The node gives it up
 	// SessionGrace earlier.
@@ -65,8 +66,8 @@ type Config struct {
 	Zone func(name string) (zone string, known bool)
 	// SegmentBytes is the size of the log's files; 0 means 16 MiB.
 	SegmentBytes int64
-	// SnapshotBytes is the size of the log that leads to a snapshot. TrailBytes of it stay in memory
-	// for slow followers. 0 means 64 MiB and 16 MiB.
+	// SnapshotBytes is the size of the log at which the replica takes a snapshot. TrailBytes of the
+	// log then stay in memory for slow followers. The defaults are 64 MiB and 16 MiB.
 	SnapshotBytes, TrailBytes int64
 }
 
@@ -127,8 +128,9 @@ func (r *Replica) Nudge(raftID uint64) { r.role.nudge(raftID) }
 // HintCommit passes a commit hint from another node to the replica. It does not block.
 func (r *Replica) HintCommit(hint link.CommitHint) { r.role.hintCommit(hint) }
 
-// Ready is Barrier, and also blocks until this member votes, if it is to be a voter, and no change of
-// the voters is under way, or until this observer is registered. Its errors are those of Barrier.
+// Ready is like Barrier, but waits for more. A member that is to become a voter waits for its vote,
+// and every member waits until no change of the voters is under way. An observer waits until it is
+// registered. The errors are those of Barrier.
 func (r *Replica) Ready(ctx context.Context) error {
 	if err := r.Barrier(ctx); err != nil {
 		return err
@@ -136,10 +138,10 @@ func (r *Replica) Ready(ctx context.Context) error {
 	return r.role.awaitReady(ctx)
 }
 
-// Handover announces that this node stops, and transfers its leadership. It blocks until the leader
-// has given its vote to another member or has none to give it to, until a majority of the voters is
-// missing, or until ctx ends. It may be called again, after a change of the peers list. On an
-// observer it does nothing.
+// Handover announces that this node is stopping, and transfers its leadership. It blocks until the
+// leader has given this node's vote to another member, or has found no member to take it. It also
+// returns if a majority of the voters is missing, or when ctx ends. It may be called again, after a
+// change of the peers list. On an observer it does nothing.
 func (r *Replica) Handover(ctx context.Context) error { return r.role.handover(ctx) }
 
 // Unregister removes this observer from the cluster, if its session has ended. It blocks as Propose

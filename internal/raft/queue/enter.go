@@ -26,16 +26,17 @@ type Request struct {
 	// name, entered through another manager, Enter returns that one. "" means a generated name.
 	Member     string
 	Data       []byte
-	Limit      uint64 // the slot holds only while no more than this hold; 0: all hold
+	Limit      uint64 // the slot holds only if there are then at most this many holders; 0 means no limit
 	OnlyIfHeld bool   // return a *HeldError instead of a slot that waits
 	Precedence uint64
-	// Private says that no other handle will continue the slot or give it up, whatever its name and holder.
+	// Private means that no other handle will take over this slot or give it up, even if the slot
+	// has a name.
 	Private bool
 }
 
 // Session returns the owner's session, and opens one if there is none. It blocks until then, or
-// until ctx or the node ends. If the result of opening is lost, it tries again: an unused session
-// of a node times out, and a client gets the same one.
+// until ctx or the node ends. If the result of opening is lost, it tries again. That is safe: a
+// node's unused session times out, and a client gets the same session again.
 func (m *Manager) Session(ctx context.Context) (replica.Session, error) {
 	for backoff := commandBackoff; ; {
 		session, err := m.replica.Session(ctx)
@@ -60,7 +61,7 @@ func (m *Manager) Enter(ctx context.Context, op string, r Request) (*Slot, error
 		switch slot.result.Code {
 		case statepb.Result_OK:
 			return slot, nil
-		case statepb.Result_NO_SESSION: // it has just ended; the next attempt gets another one
+		case statepb.Result_NO_SESSION: // the session has just ended; the next attempt opens another
 			select {
 			case <-slot.session.Context.Done():
 			case <-ctx.Done():
@@ -118,7 +119,8 @@ func (m *Manager) enter(ctx context.Context, r *Request) (*Slot, error) {
 	}
 }
 
-// leasedSession returns the session for a new slot, and the lease in it.
+// leasedSession returns the session for a new slot, and the context of the manager's lease in that
+// session.
 func (m *Manager) leasedSession(ctx context.Context) (replica.Session, context.Context, error) {
 	for backoff := commandBackoff; ; {
 		session, err := m.Session(ctx)
@@ -167,7 +169,7 @@ func (m *Manager) add(ctx context.Context, slot *Slot) error {
 			return err
 		}
 
-		other.watch.look() // it may have left through another node
+		other.watch.look() // the other slot may have been released through another node
 		other.endIfLeaseEnded()
 		if !other.isLeaving() {
 			return ErrTaken
@@ -181,7 +183,8 @@ func (m *Manager) add(ctx context.Context, slot *Slot) error {
 	}
 }
 
-// tryAdd is add, unless the manager has another slot with the name, which it returns.
+// tryAdd is one attempt of add. If the manager has another slot with the same name, it returns that
+// slot instead.
 func (m *Manager) tryAdd(slot *Slot) (other *Slot, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

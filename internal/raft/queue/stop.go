@@ -11,7 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// holderPoll is the time between two looks at a holder that is stopping.
+// holderPoll is the interval at which Wait checks a holder that is stopping.
 const holderPoll = 2 * time.Millisecond
 
 // stopState says how far the orderly stop of a manager has come.
@@ -52,7 +52,8 @@ func (m *Manager) StopAll() Holders {
 	return slices.DeleteFunc(slots, func(s *Slot) bool { return !s.mayBeInUse() })
 }
 
-// AdmitLate exempts new slots for contexts with drain.IsLate from StopAll, also from a further call.
+// AdmitLate lets handlers of late messages (drain.IsLate) take new slots after StopAll. Later calls
+// of StopAll do not end those slots either.
 func (m *Manager) AdmitLate() { m.stop.late.Store(true) }
 
 // StopLate is StopAll without the exemption of AdmitLate.
@@ -61,15 +62,15 @@ func (m *Manager) StopLate() Holders {
 	return m.StopAll()
 }
 
-// refuses reports whether the stop has come too far for a new slot.
+// refuses reports whether the stop has progressed so far that slot must be refused.
 func (s *stopState) refuses(slot *Slot) bool { return s.all.Load() && !(slot.late && s.late.Load()) }
 
-// Holds reports whether the program may be working with a slot whose lease lasts.
+// Holds reports whether the program may be working with a slot whose lease is still valid.
 func (m *Manager) Holds() bool {
 	return slices.ContainsFunc(m.slots(), func(s *Slot) bool { return s.lease.Err() == nil && s.mayBeInUse() })
 }
 
-// mayBeInUse reports whether the owner may have learned that it is its turn.
+// mayBeInUse reports whether the owner may know that the slot holds, and so may be working with it.
 func (s *Slot) mayBeInUse() bool {
 	if s.granted.Load() {
 		return true

@@ -53,15 +53,16 @@ func (ws *Watches) release(w *watch) {
 	}
 }
 
-// watch follows one queue. After a change it looks only at the slots that the change can affect:
-// those that were withdrawn, and those that have moved past a position that matters.
+// watch follows one queue. After each change it checks the queue; the code calls such a check a
+// look. A look examines only the slots that the change can affect: slots that were removed or
+// revoked, and slots that have begun to hold or have reached an awaited position.
 type watch struct {
 	name    queueName
 	replica replica.Replica
 	users   int // slots that have not ended; guarded by Watches.mu
 	cancel  func()
 
-	mu sync.Mutex // guards the fields below; taken within View
+	mu sync.Mutex // guards the fields below; may be taken inside View
 	// slots are indexed by token. Several managers have the same slot if they use the same session.
 	slots    map[uint64][]*Slot
 	unsure   []uint64    // tokens of the slots that the next look must find, even without a change
@@ -69,7 +70,7 @@ type watch struct {
 	holding  int         // at the last look
 	awaited  map[int]int // the number of calls of Await that block, by their n
 	looks    uint64
-	compared uint64 // slots in all looks; tests limit it
+	compared uint64 // the number of slots examined in all looks; tests check it
 }
 
 // losses are the slots whose contexts a look must end.
@@ -83,8 +84,8 @@ type goneSlot struct {
 	cause error
 }
 
-// look compares the queue with the slots. It wakes those whose turn it is, and ends the contexts of
-// those that were revoked or are not in the queue any more.
+// look compares the replicated queue with this node's slots. It wakes the slots whose turn has
+// come, and ends the contexts of slots that were revoked or removed.
 func (w *watch) look() {
 	var l losses
 	w.replica.View(func(m *state.Machine) {
@@ -115,10 +116,10 @@ func (w *watch) look() {
 	}
 }
 
-// compareChanged compares the slots that were withdrawn, that have begun to hold, and that have
-// reached an awaited position. Other slots may be closer to the head than they know. mu is held.
+// compareChanged examines the slots that were withdrawn, have begun to hold, or have reached an
+// awaited position. The stored positions of other slots may be out of date. mu is held.
 func (w *watch) compareChanged(m *state.Machine, q state.Queue, withdrawals []state.Withdrawal, l *losses) {
-	removed := 0 // no holder has moved further than this
+	removed := 0 // no slot has moved up by more than this
 	for _, withdrawal := range withdrawals {
 		if withdrawal.Removed {
 			removed++
@@ -128,7 +129,7 @@ func (w *watch) compareChanged(m *state.Machine, q state.Queue, withdrawals []st
 		}
 	}
 
-	unchanged := min(w.holding-removed, q.Holding()) // the slots before it held at the last look
+	unchanged := min(w.holding-removed, q.Holding()) // the slots before this position already held at the last look
 	for n := range w.awaited {
 		w.compareRange(q, n-removed, min(n, unchanged), l)
 	}
@@ -190,7 +191,7 @@ func (w *watch) missing(m *state.Machine, token uint64, l *losses) {
 	}
 }
 
-// grant ends the waits for the position that s has. mu is held.
+// grant ends the calls of Await that the current position of s satisfies. mu is held.
 func (w *watch) grant(s *Slot) {
 	s.waits = slices.DeleteFunc(s.waits, func(wait *wait) bool {
 		granted := s.holds && s.position < wait.n
@@ -214,7 +215,7 @@ func (w *watch) add(s *Slot) {
 	w.look()
 }
 
-// remove ends what add began. It returns false if that has happened before.
+// remove stops following a slot. It returns false if the slot was already removed.
 func (w *watch) remove(s *Slot) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -241,7 +242,7 @@ func (w *watch) cancelOthers(s *Slot) {
 	w.mu.Unlock()
 
 	for _, other := range same {
-		other.cancel(ErrLost) // the context of s has ended already
+		other.cancel(ErrLost) // no effect on s itself, whose context has already ended
 	}
 }
 
@@ -302,7 +303,7 @@ func (s *Slot) lossCause(m *state.Machine) error {
 		return outcome.ErrSessionEnded
 	}
 	if !s.holds {
-		return ErrRevoked // removes slots that wait
+		return ErrRevoked // revoking a waiter removes its slot
 	}
 	return ErrLost
 }

@@ -16,11 +16,12 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// The end of a session passes its locks on at once, so the contexts of all its handles must end
-// before (S11). Each session has a queue of handles for that, which works like a readers-writer
-// lock. Every lease has a slot in it. To end the session, a node adds the end marker, which admits
-// no further slots and makes the leases end and leave. A handle that is cut off or dead does not
-// leave. Then the session times out, because it is not renewed once it has the marker.
+// Ending a session releases its locks at once, so the contexts of all its handles must end first
+// (S11). To ensure that, each session has a queue of handles, which works like a readers-writer
+// lock. Every lease has a slot in it. To end the session, a node adds a special slot, the end
+// marker. The queue then admits no further slots, and each lease ends and leaves the queue. A
+// handle that is cut off or dead does not leave. In that case the session times out, because a
+// session with the marker is no longer renewed.
 const (
 	handleLimit = math.MaxInt32
 	markerLimit = 1
@@ -109,7 +110,7 @@ func awaitNoLeases(ctx context.Context, r Replica, session uint64) error {
 			if ending || s.Revoked {
 				continue
 			}
-			// A quota has left no room for the marker.
+			// The marker did not fit into the quota, so revoke the leases instead.
 			if _, err := Revoke(ctx, r, name, s.Token); err != nil && !errors.Is(err, queue.ErrLost) {
 				return err
 			}

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// maxGrace is how long before the session can time out a lease ends: the time to stop working.
-	// It is a fifth of the TTL if that is less.
+	// maxGrace limits the grace, which is the time that a holder has to stop working. A lease ends
+	// one grace before the session can time out. The grace is a fifth of the TTL, and at most
+	// maxGrace.
 	maxGrace = 500 * time.Millisecond
 )
 
@@ -27,9 +28,10 @@ var errLapsed = fmt.Errorf("%w: this node knows of no renewal within its TTL", o
 
 // lease is an uninterrupted time for which a handle may rely on a session (S11).
 //
-// It ends before the session can time out: its deadline follows from the renewals through this node
-// and from those that the leader reports. It also ends before the session is ended on purpose: it
-// has a slot in the session's queue of handles, for which endAfterHandles waits.
+// A lease ends before the session can time out. Its deadline follows from the renewals through this
+// node, and from those that the leader reports. A lease also ends before the session is ended on
+// purpose. For that, it has a slot in the session's queue of handles, and endAfterHandles waits
+// until that slot is gone.
 type lease struct {
 	replica Replica
 	node    *queue.Manager
@@ -47,8 +49,8 @@ func newLease(parent context.Context, r Replica, node *queue.Manager, s *consens
 	return l
 }
 
-// run keeps the lease until it ends, and then leaves the queue of handles. With renew it renews the
-// session first. Otherwise the lease begins when the client has renewed it.
+// run maintains the lease until it ends, and then leaves the queue of handles. If renew is true, it
+// renews the session first. Otherwise the lease begins when the client has renewed the session.
 func (l *lease) run(renew bool) {
 	defer close(l.ended)
 
@@ -99,7 +101,8 @@ func (l *lease) check() error {
 	return context.Cause(l.ctx)
 }
 
-// endAtDeadline reads the clock twice in each grace: timers do not run while the machine is suspended.
+// endAtDeadline ends the lease at its deadline. It reads the clock twice per grace instead of
+// setting one timer, because timers do not run while the machine is suspended.
 func (l *lease) endAtDeadline() {
 	for l.check() == nil {
 		wakeup.Sleep(l.ctx, min(l.left(), l.grace()/2))
@@ -109,7 +112,8 @@ func (l *lease) endAtDeadline() {
 // refresh asks the leader about renewals through other nodes, more often as the deadline comes
 // closer. It asks nothing while the client renews through this node in good time.
 //
-// The questions overlap: on a slow cluster, the time that an answer leaves is too short for the next.
+// It does not wait for one answer before it asks again. In a slow cluster, an answer may extend the
+// lease by less than the time that the next answer takes.
 func (l *lease) refresh() {
 	var questions sync.WaitGroup
 	defer questions.Wait()
@@ -128,8 +132,8 @@ func (l *lease) ask() {
 	_ = l.session.Refresh(ctx) // without an answer the deadline stays
 }
 
-// stayRegistered has a slot in the queue of handles from before the lease is ready until after its
-// context has ended. It ends the lease when the session is being ended.
+// stayRegistered keeps a slot in the queue of handles, from before the lease is ready until after
+// its context has ended. It ends the lease when another call begins to end the session.
 func (l *lease) stayRegistered() {
 	session := l.session.Context() // outlasts the handle
 	name := handlesQueue(l.session.ID)
@@ -162,10 +166,10 @@ func (l *lease) stayRegistered() {
 		}
 	}
 
-	// This returns when all children of the context have ended, also if another goroutine ends
-	// them.
+	// cancel returns only when all children of the context have ended, even if another goroutine is
+	// canceling it at the same time.
 	l.cancel(cmp.Or(context.Cause(session), outcome.ErrSessionEnded))
-	_ = slot.Leave(session) // the node goes on if that fails
+	_ = slot.Leave(session) // if that fails, the node keeps trying in the background
 }
 
 // oneSession is a replica with a fixed session.

@@ -32,8 +32,8 @@ type runDir struct {
 // ErrNoDirectory means that a node has no state directory, and cannot create a temporary one.
 var ErrNoDirectory = errors.New("there is no directory for the socket and the token")
 
-// Open returns the files of a node with this state directory, "" if it has none. Only then can it
-// fail, with ErrNoDirectory. The caller calls Close.
+// Open returns the files of a node. stateDir is its state directory, or "" if it has none. Open can
+// fail only if stateDir is "", with ErrNoDirectory. The caller must call Close.
 func Open(stateDir string) (*Files, error) {
 	f := &Files{Home: stateDir, stateDir: stateDir}
 	if stateDir == "" {
@@ -43,7 +43,8 @@ func Open(stateDir string) (*Files, error) {
 		}
 	}
 
-	// Another program may have received the token of the last run at this node's address since then.
+	// Remove the last run's token. While the node was down, another program may have listened at
+	// its address and received that token.
 	os.Remove(filepath.Join(f.Home, TokenFile))
 	return f, nil
 }
@@ -185,8 +186,9 @@ func prune(parent string) {
 	}
 }
 
-// isUsedRunDir reports whether dir has files of this package, and no others. A new one, which its
-// node may be about to lock, has none. A state directory with such a name has others.
+// isUsedRunDir reports whether dir contains files of this package, and no other files. That
+// excludes a new run directory, which its node may be about to lock, and a state directory whose
+// name merely looks like that of a run directory.
 func isUsedRunDir(dir string) bool {
 	files, err := os.ReadDir(dir)
 	foreign := func(f fs.DirEntry) bool {

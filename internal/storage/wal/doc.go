@@ -78,7 +78,8 @@
 //
 // When a write or a sync fails, the content of the disk is unknown: the system may still
 // return what it could not save. The log rejects all further writes, and the node must not use these files
-// again (S3, S4); the caller records that.
+// again (S3, S4); the caller records that. If the caller cannot even record it, the node keeps its
+// state, and rewrites the end of the log at its next start.
 //
 // # When a resource runs out
 //
@@ -86,8 +87,8 @@
 // (Options.Wait) and then continues; nothing that was acknowledged is in danger:
 //
 //   - Preparing the next segment does not touch the log. The directory, the prepared segment and up
-//     to 4 that will be reused stay open, so that the log can continue for a while without file
-//     descriptors.
+//     to 4 that will be reused stay open, so that the log can write another 16 to 80 MiB without
+//     new file descriptors.
 //   - A write into a prepared segment can fail on file systems that copy on write, such as btrfs.
 //     It is repeated.
 //   - A sync can fail for the same reason. The system may then drop what it should have saved, so

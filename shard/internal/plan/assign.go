@@ -17,24 +17,27 @@ type assignment struct {
 
 // constraints restrict an assignment. The zero value has none.
 type constraints struct {
-	limits []int  // the most shards of each worker
+	limits []int  // the maximum number of shards for each worker
 	fixed  []bool // for each shard, whether it keeps its owner if it has one
 
 	zones []string // of each worker, "" for none
 
-	// spread rounds shares up in the order of the workers, even if that takes a move.
+	// spread makes the first workers get the larger shares, even if that causes a move.
 	spread bool
 }
 
-// assign distributes shards over workers with these weights, of which there is at least one. It is
-// a pure function.
+// assign distributes shards over workers with these weights. There must be at least one worker. It
+// is a pure function.
 //
 // Each worker gets its exact share, rounded up or down, and as few shards as possible change their
-// owner. A shard that moves goes to its current successor if that has room. The successors of each
-// worker's shards are chosen so that the shards are balanced again when that worker is gone. If it
-// has a zone, they are in other zones where possible, and balanced when that zone is gone. Where that
-// leaves a choice, successors are spread over the workers by weight, and otherwise stay.
-// Shards for which no worker has room get no owner, or no successor.
+// owner. A shard that moves goes to its current successor if that worker has room.
+//
+// The successors of each worker's shards are chosen so that the shards are balanced again when that
+// worker is gone. If the worker has a zone, its successors are in other zones where possible, and
+// the shards are balanced when that whole zone is gone. Within these rules, successors are spread
+// over the workers by weight, and change as little as possible.
+//
+// If no worker has room, a shard gets no owner or no successor.
 func assign(weights []int, c constraints, current assignment) assignment {
 	owners := assignOwners(weights, c, current)
 	return assignment{owners: owners, successors: assignSuccessors(weights, c, owners, current.successors)}
@@ -44,7 +47,7 @@ func assignOwners(weights []int, c constraints, current assignment) []int {
 	owners := slices.Clone(current.owners)
 	counts := countOwned(len(weights), owners)
 
-	// room is negative for workers that have too many.
+	// room is negative for workers that have too many shards.
 	room := c.gains(len(owners), weights, counts)
 
 	mustMove := func(i int) bool {
@@ -93,8 +96,8 @@ func countOwned(workers int, owners []int) []int {
 	return counts
 }
 
-// shares returns how many of total shards each worker gets. Shares are rounded up first for workers
-// that have so many shards already, since that saves a move.
+// shares returns how many of total shards each worker gets. It prefers to round up the shares of
+// workers that already have the extra shard, since that saves a move.
 func (c constraints) shares(total int, weights, counts []int) []int {
 	if c.spread {
 		counts = make([]int, len(weights))
@@ -115,8 +118,9 @@ func (c constraints) shares(total int, weights, counts []int) []int {
 // fraction is the part of a worker's share that is less than a shard.
 type fraction struct{ worker, remainder int }
 
-// divide returns each worker's share of total shards, rounded down, and the fractions of which left
-// must be rounded up. A worker whose share is above its limit gets that, and the others divide the rest.
+// divide returns each worker's share of total shards, rounded down. It also returns the fractions
+// that were cut off, and left, the number of shards still to be given out. A worker whose share
+// exceeds its limit gets only the limit, and the other workers divide the rest.
 func (c constraints) divide(total int, weights []int) (shares []int, fractions []fraction, left int) {
 	weights = slices.Clone(weights)
 	var full []int

@@ -16,6 +16,16 @@
 // voter later reaches the incarnation that it has reported as crashed: the voter records in the log
 // that refusals are forged here, and from then on sessions in this cluster end by time-out only.
 //
+// These rules decide which connections are evidence:
+//
+//   - Observers dial the voters. The end of such a connection counts only if the voter has reached
+//     the same incarnation at the observer's address before, and the observer has not announced that
+//     it gives up a silent connection. A second observer with the same name ends no session.
+//   - After a connection was closed or reset, both crash detection and the next connection dial its
+//     address directly, once.
+//   - A node may try another address in addition to the listed one. Failures at that address are
+//     never reported.
+//
 // Its types are not safe for concurrent use, and their methods do not block.
 package crash
 

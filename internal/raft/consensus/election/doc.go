@@ -32,6 +32,15 @@
 // These waits ignore a busy leader's delay if the other voters can form a majority without it, and
 // their delay and fsync time are at most a quarter of the leader's delay.
 //
+// # Simultaneous campaigns
+//
+// If two voters ask for pre-votes at the same time, the one with the older log does not become a
+// candidate; see [Campaign.Meet].
+//
+// A follower that still hears its leader ignores requests for pre-votes. But it does give a real
+// vote to a voter whose log is at least as new as its own. That voter has already won the pre-vote,
+// and would otherwise depose the leader without replacing it.
+//
 // # Leaders
 //
 // A leader that has not heard from a majority for the default timeout falls silent, but stays in

@@ -25,7 +25,7 @@ type Facts struct {
 	Delay, Peak time.Duration
 	// Write is the age of the leader's write to its disk, 0 unless a majority is ahead of that disk.
 	Write time.Duration
-	// Sync is how long its latest fsyncs took, which includes its delay.
+	// Sync is how long the leader's latest fsyncs took, including its scheduling delay.
 	Sync time.Duration
 	// ShortestTTL is the lowest TTL of any node's own session.
 	ShortestTTL time.Duration
@@ -45,16 +45,19 @@ type Voter struct {
 	// Blocked says that the leader's entries do not reach it.
 	Blocked bool
 
-	// Reach is the number of voters that it certainly reaches, 0 if it has other voters than the leader.
+	// Reach is the number of voters that this voter certainly reaches. It is 0 if this voter and
+	// the leader have different configurations.
 	Reach int
-	// Behind says that at its last report it lacked what was committed at the one before.
+	// Behind means that, at its last report, the voter still lacked entries that were committed
+	// before its previous report.
 	Behind bool
 	// ReportAge is the time since that report, and Sync how long its latest fsyncs took.
 	ReportAge, Sync time.Duration
 
-	// Delay is its scheduling delay, and Election that of the fastest majority which can elect it.
+	// Delay is the voter's scheduling delay. Election is the scheduling delay of the fastest
+	// majority that can elect it.
 	Delay, Election time.Duration
-	// EarlierRelease says that it reports no delay.
+	// EarlierRelease means that the voter runs a release that reports no scheduling delay.
 	EarlierRelease bool
 }
 

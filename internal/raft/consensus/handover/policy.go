@@ -12,15 +12,16 @@ import (
 type Move struct {
 	Reason Reason
 	To     uint64
-	// Forced says that the election begins at once. Raft's transfer waits until the voter has the whole
-	// log, which may never arrive. Votes still go only to a candidate with all committed entries.
+	// Forced means that the election begins at once. A normal transfer waits until the voter has
+	// the whole log, which may never arrive. Forcing is safe: only a candidate with all committed
+	// entries gets votes.
 	Forced bool
 }
 
 // Policy has the decisions of one term.
 type Policy struct {
 	budget *Budget
-	// since says since when each voter has been the better leader.
+	// since records when each voter became better than the leader, for each reason.
 	since map[comparison]time.Duration
 
 	successor uint64 // of raft's transfer in progress, or 0
@@ -52,7 +53,7 @@ func (p *Policy) Decide(f *Facts, now time.Duration) (move Move, ok bool) {
 	return move, ok
 }
 
-// Reset replaces Decide while the leader is sound.
+// Reset forgets all comparisons. The leader calls it instead of Decide while Facts.IsSound is true.
 func (p *Policy) Reset() { p.since = nil }
 
 // compare returns the voters that are better for one reason, and notes since when.
@@ -74,8 +75,8 @@ func (p *Policy) compare(f *Facts, reason Reason, former map[comparison]time.Dur
 	return better
 }
 
-// Request returns a move to the best of these voters, or of all if there are none. It returns false if none
-// of them can lead.
+// Request returns a move to the best voter in among, or to the best of all voters if among is
+// empty. It returns false if none of them can lead.
 func Request(f *Facts, among ...uint64) (move Move, ok bool) {
 	var able []candidate
 	for i := range f.Others {
@@ -90,7 +91,7 @@ func Request(f *Facts, among ...uint64) (move Move, ok bool) {
 	return Move{Reason: Requested, To: best(f, able).ID}, true
 }
 
-// Began notes that a move has begun. Only then does it count.
+// Began records that a move has begun, and charges it to the budget.
 func (p *Policy) Began(move Move, now time.Duration) {
 	if move.Reason != Requested {
 		p.budget.spend(rules[move.Reason].account, now)
@@ -109,8 +110,9 @@ func (p *Policy) Began(move Move, now time.Duration) {
 // IsTransferring reports whether raft's transfer is in progress.
 func (p *Policy) IsTransferring() bool { return p.successor != 0 }
 
-// Prolong is called when raft has given its transfer up. A successor that answers gets longer, because its
-// disk may need that for the last entries. Prolong returns that successor, or 0.
+// Prolong is called when raft's transfer has timed out. It returns the successor if the transfer
+// should be tried again, and otherwise 0. A successor that still answers gets more time, because
+// its disk may need that to store the last entries.
 func (p *Policy) Prolong(f *Facts, now time.Duration) uint64 {
 	if v := f.voter(p.successor); v == nil || !isPrompt(f, v) || now-p.began >= timeouts.SlowWrite+f.round(v) {
 		p.successor = 0

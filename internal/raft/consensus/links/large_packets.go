@@ -11,10 +11,13 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// On a path with a wrong MTU the first large entry or proposal stops the bulk connection, and the
-// marks behind it. When the receiver reports that, the sender probes the path with large packets. If
-// those are lost too, the link counts as blocked until a probe passes. Meanwhile all voters probe all
-// their links: a link that has carried nothing large must not make a voter look better.
+// On a path with a wrong MTU, the first large entry or proposal stalls the bulk connection, so the
+// marks behind it do not arrive. When the receiver reports missing marks, the sender probes the
+// path with large packets. If those are lost too, the link counts as blocked until a probe
+// succeeds.
+//
+// While any link is blocked, all voters probe all their links. Otherwise a voter would look like a
+// better leader merely because its links have not carried large packets yet.
 
 const (
 	// The pauses after a probe that has failed, and after one that has passed.
@@ -39,8 +42,8 @@ func (s *Monitor) probeAll() {
 	}
 }
 
-// retryBlocked probes the blocked links at once, because another one works again. Otherwise the voter that
-// is the first to find a repair would look better than the leader.
+// retryBlocked probes the blocked links at once, because another link has been repaired. Otherwise
+// the first voter to notice the repair would look better than the leader.
 func (s *Monitor) retryBlocked() {
 	for _, id := range s.blockedVoters() {
 		s.beginProbe(s.host.Link(id))
@@ -71,7 +74,7 @@ func (s *Monitor) probed(p *Link, err error, lagging bool) {
 	switch p.probing = false; {
 	case link.FailureOf(err) != link.FailureSilent, !s.Hears(p), s.FlowsTo(p), p.competed:
 		p.blocked = false
-	case s.FlowsFrom(p) && lagging: // the answers have waited behind the entries for this node
+	case s.FlowsFrom(p) && lagging: // not blocked: the probe's answers were delayed by incoming entries
 	default:
 		p.blocked = true
 	}
@@ -90,7 +93,7 @@ func (s *Monitor) probed(p *Link, err error, lagging bool) {
 		s.log.Info("large packets arrive again", "to", p.GetName())
 		s.retryBlocked()
 		s.SendReport(p)
-	case err == nil && p.gaps > 1: // the path works, and this connection does not
+	case err == nil && p.gaps > 1: // the path works, so the bulk connection itself is stuck
 		p.RenewBulk()
 	case unsure: // the member counts this link again only after a report without Unsure
 		s.SendReport(p)
@@ -103,7 +106,7 @@ func (s *Monitor) isUnsure(p *Link) bool {
 }
 
 // ProbeLead returns how much earlier than the other voters this node may have found a blocked link.
-// They probe their own links when its report has arrived.
+// The others probe their own links only after this node's report has arrived.
 func (s *Monitor) ProbeLead() time.Duration {
 	if len(s.blockedVoters()) == 0 {
 		return 0
@@ -111,12 +114,12 @@ func (s *Monitor) ProbeLead() time.Duration {
 	return s.host.Response()
 }
 
-// FlowsFrom reports whether much has just arrived from a member.
+// FlowsFrom reports whether at least FlowingBytes have just arrived from a member.
 func (s *Monitor) FlowsFrom(p *Link) bool {
 	return p.flowed != 0 && s.now-p.flowed < timeouts.MarkSilence
 }
 
-// FlowsTo reports whether a member has just reported the same of this node.
+// FlowsTo reports whether a member has just reported that much data from this node has arrived.
 func (s *Monitor) FlowsTo(p *Link) bool {
 	return p.report.Flowing && s.now-p.reportedAt < timeouts.Stale
 }
@@ -136,7 +139,8 @@ func (s *Monitor) blockedVoters() (blocked []uint64) {
 	return blocked
 }
 
-// DescribeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
+// DescribeBlocked returns a problem if lost large packets cut this voter off from the leader or
+// from a majority, and otherwise "".
 func (s *Monitor) DescribeBlocked() string {
 	ids := s.blockedVoters()
 	if len(ids) == 0 || !slices.Contains(ids, s.roles.Leader) && !s.IsIsolated() {

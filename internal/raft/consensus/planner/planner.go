@@ -5,6 +5,10 @@
 // removal waits, give their votes to learners; members that are no longer listed leave; and the votes
 // spread over the zones. The decision is a pure function of what the leader knows, so a new leader
 // continues where the last one stopped.
+//
+// A learner displaces one voter at a time. A voter that works is displaced only while more than a
+// bare majority works, or if it is the only voter. The learner must first pass a probation that
+// grows with each of its failures (history.go).
 package planner
 
 import (

@@ -49,6 +49,9 @@
 //	7 election timeouts + Slowness
 //	3 × the time that renewals take
 //
+// A session that opens under load starts with the longer TTL. A busy node sends its renewals to all
+// voters, except for renewals that it sends behind overdue writes (S21).
+//
 // By default, the election timeout is 500 ms, and the TTL is 5, 10, 20, 40 or 60 s. For example,
 // one of three voters has a scheduling delay of 400 ms. The other two then need 6.8 s and get 10 s.
 // The busy voter needs 11.6 s, and gets 20 s.
