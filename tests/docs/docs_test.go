@@ -130,7 +130,6 @@ func TestFragments(t *testing.T) {
 	for i, b := range blocks(t, "go") {
 		if strings.HasPrefix(b.text, "package ") || // a program
 			strings.HasPrefix(b.name, "web-services.md:") || // see TestWebServicesPage
-			strings.HasPrefix(b.name, "development.md:") || // an excerpt of kith
 			strings.HasPrefix(b.name, "testing.md:") { // see TestTestingPage
 			continue
 		}
