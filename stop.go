@@ -77,10 +77,9 @@ func (n *Node) Close() error {
 // Leave finishes the work in progress, leaves the cluster and closes the node. Other nodes see this
 // one as left, not failed. It stays in the peers list and can start again; see also [Node.Retire].
 //
-// Stop a program in this order: drain its HTTP servers, call Leave, and only then stop the workers,
-// databases and other things that its handlers need. Do not call Unhandle or end the context of
-// Lead before Leave has returned. Behind a load balancer, fail /readyz and wait before the servers
-// close; see docs/balancers.md.
+// Package replica calls Leave at the right moment. Without that package, follow "Shutdown" in
+// docs/deploy.md. Handlers run until Leave returns, so do not call Unhandle or end the context of
+// Lead before then.
 //
 // Leave takes these steps:
 //
