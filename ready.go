@@ -33,12 +33,13 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 // [Node.RequireForReady] are met. It writes nothing. It blocks until it has the result or ctx ends,
 // so give ctx a deadline.
 //
-// While this node or a voter waits 100 ms or more for a processor, a read can take longer than a
-// probe waits. The node then reads in the background, and CheckReady relies on the last read as long
-// as the node has a leader and the next read is not overdue.
+// The check includes a linearizable read. If a busy program delays this node or a voter by 100 ms
+// or more, that read can outlast the probe's time-out. The node then reads in the background
+// instead. CheckReady uses the result of the last such read, as long as the node has a leader and
+// the next read is not overdue.
 //
-// It fails as Ready does, or with [ErrNotReady], which wraps the errors of the conditions. From the
-// start of [Node.Leave], the error is [ErrClosed].
+// It fails as Ready does, or with [ErrNotReady], which wraps the errors of the conditions. Once
+// [Node.Leave] has begun, the error is [ErrClosed].
 func (n *Node) CheckReady(ctx context.Context) error {
 	n.duties.Probed.Store(true)
 	if n.leaving.Load() && n.ctx.Err() == nil {

@@ -29,36 +29,43 @@ import (
 )
 
 // Start starts a node: it reads the peers list, opens the control port and the message port, and
-// contacts the other peers. Without a peers file, and with nothing in cfg that asks for a cluster,
-// the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
-// member has added it to the cluster's list: ten seconds at most, or a minute if DNS is slow or
-// the members are busy, and longer if they wait for processors.
-// An observer waits for its cluster as long as ctx allows, and so does a new node with Config.Expect
-// for a member or for the expected nodes. With Config.Expect, a node that a member has answered also
-// takes up to five seconds to catch up.
+// contacts the other peers. If there is no peers file, and nothing in cfg asks for a cluster, the
+// node is standalone: a cluster of one, on loopback. Most programs call replica.Run, which calls
+// Start.
 //
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
-// and groups work once all voters have started for the first time, and a majority of them later on;
-// calls wait for that, as [Node.Ready] does. A cluster of one is ready when Start returns. At its
-// first start with a peers list and a state directory that takes two seconds, in which it listens
-// for a cluster that it may have belonged to.
+// and groups need all voters for the cluster's first start, and a majority of them later on. Calls
+// wait for those voters, as [Node.Ready] does. A cluster of one is ready when Start returns.
 //
-// A member whose peers file is invalid, missing or another user's starts with the list of its last
-// run, and reports the file in [Status].PeersError.
+// In these cases Start waits longer:
+//   - With Config.Join, it waits until a member has added the node to the cluster's list. The limit
+//     is ten seconds, or a minute if DNS is slow or the members are busy. It grows further while
+//     the members' programs keep all processors busy.
+//   - An observer waits until its cluster exists, as long as ctx allows.
+//   - A new node with Config.Expect waits for a member or for the expected nodes, as long as ctx
+//     allows. If a member has answered, a node with Config.Expect takes up to five more seconds to
+//     catch up.
+//   - A cluster of one with a peers list and a state directory waits two seconds at its first
+//     start. In that time it listens for a cluster that it may have belonged to.
+//   - If the IP address or the control port in a member's entry has changed, and the machine still
+//     has the former address, Start asks other members to dial both. That takes up to three
+//     seconds.
 //
-// If the IP address or the control port in a member's entry has changed, and its machine still has the
-// former address, Start first asks members to dial both, for up to three more seconds. While they reach
-// only the former address, the node advertises that, and [Node.Status] reports it. The node moves without
-// a restart once the listed address works. To fall back from a loopback address, it listens on all
-// addresses, but only with a key and without Config.Bind.
+// While members reach only the former address, the node keeps advertising it, and [Node.Status]
+// reports that. The node moves without a restart once the listed address works. If the listed
+// address is on loopback, the node listens on all addresses for this fallback, but only if it has a
+// key and no Config.Bind.
 //
-// ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
-// turns out to have its name first; see [Node.Context].
+// If a member's peers file is invalid, is missing or belongs to another user, the member starts
+// with the list of its last run, and reports the file in [Status].PeersError.
 //
-// Errors: [ErrNoPeers], [ErrNoMatchingPeer], [ErrNoKey], [ErrInUse], [ErrNameTaken], [ErrKeyMalformed],
-// [ErrKeyExposed], a *peers.InvalidError with all faults of the list, errors of files and sockets,
-// or the cause of ctx. After an error nothing keeps running.
+// ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until it finds that
+// another node had its name first; see [Node.Context].
+//
+// Errors: [ErrNoPeers], [ErrNoMatchingPeer], [ErrNoKey], [ErrInUse], [ErrNameTaken],
+// [ErrKeyMalformed], [ErrKeyExposed], a *peers.InvalidError with all faults of the list, errors of
+// files and sockets, or the cause of ctx. After an error nothing keeps running.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -351,8 +358,9 @@ func (n *Node) upkeep(addresses upkeep.AddressFile) upkeep.Node {
 	}
 }
 
-// awaitReturn keeps the first calls of a retired replica that starts with its former state from
-// failing. A member has just listed it again, so the cluster works.
+// awaitReturn waits briefly until this node is a member again. Without the wait, the first calls
+// would fail on a retired replica that starts with its former state. The wait is short, because a
+// member has just answered the request to join, so the cluster works.
 func (n *Node) awaitReturn(ctx context.Context) {
 	ctx, cancel := n.late.WithTimeout(ctx, 5*time.Second, late.Handshake+2*late.Commit)
 	defer cancel()

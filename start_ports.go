@@ -92,7 +92,7 @@ func (n *Node) admit(ctx context.Context, h link.Hello) *link.Refusal {
 	return nil
 }
 
-// handleStream passes a connection of the control port to the part that it is for.
+// handleStream passes a connection of the control port to gossip or to Raft, as its purpose says.
 func (n *Node) handleStream(conn net.Conn, h link.Hello) {
 	n.raft.Met(h.Identity)
 	n.endpoint.NoteCall(connlimit.Host(conn.RemoteAddr().String()), connlimit.Host(conn.LocalAddr().String()))
@@ -168,7 +168,8 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		}
 	}
 
-	// Gossip waits for a member, and the list may lead only to former addresses.
+	// gossip.Start waits until it reaches a member, but all addresses in the list may be outdated. So
+	// look for members at the addresses in Config.Join meanwhile.
 	waiting, stop := context.WithCancel(n.running)
 	defer stop()
 	n.wg.Go(func() { n.raft.Survey(waiting) })
@@ -181,8 +182,8 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 	return nil
 }
 
-// gossipError returns the error of a node that gossip has stopped. If another node has its name, it
-// asks that one whether it also has its state.
+// gossipError explains why gossip has stopped the node. If another node has the same name,
+// gossipError asks that node whether it runs with a copy of this node's state.
 func (n *Node) gossipError(ctx context.Context, err error) error {
 	if taken, ok := errors.AsType[*membership.NameTakenError](err); ok {
 		err = n.raft.ExplainName(ctx, taken.Holder, err)

@@ -40,8 +40,9 @@ type Stream struct {
 	// read it from a cache or a stale copy. An event that follows the reload can repeat a change that
 	// the state has already. So let events say "order 7 is paid", not "add 1".
 	State func(ctx context.Context) (string, error)
-	// CheckBegan is the time just before your handler began to check the session and the user's rights.
-	// A [Hub.Disconnect] since then ends the stream, because the check may have missed its cause.
+	// CheckBegan is the time just before your code began to check the session and the user's rights. A
+	// [Hub.Disconnect] since then ends the stream, because the check may have missed its cause. If
+	// middleware has made the check, leave CheckBegan zero.
 	//
 	// Zero means 10 s before Serve. A browser that connects within 10 s of a Disconnect may then have
 	// to connect again.

@@ -12,12 +12,13 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Join asks the members at the addresses to add this node to the peers list, and returns that. If
-// none does, it returns the list of run, the node's last one, if that has this node. It sets the
-// fields of c that it finds out: Name, Cluster and Dir. It blocks for busyTimeout at most, but a
-// new node with c.Expect waits as long as ctx allows.
+// Join asks the members at addrs to add this node to the peers list, and returns the new list. run
+// is the node's last run. If no member adds the node, and the list of that run has an entry for it,
+// Join returns that list instead.
 //
-// A node without a configured name keeps the one that its state directory has.
+// Join sets c.Name, c.Cluster and c.Dir as it learns them. A node without a configured name keeps
+// the name in its state directory. Join blocks for busyTimeout at most, but a new node with
+// c.Expect waits as long as ctx allows.
 func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run locate.Run) (*peers.Peers, error) {
 	name := cmp.Or(c.Name, c.Host.Name)
 	r := request{
@@ -32,7 +33,8 @@ func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run loca
 		renamed := *c
 		list, err := renamed.joinAsFormer(ctx, r, run, addrs)
 
-		// If a live node has the former name, this directory is a copy, or that node's.
+		// If a running node has the former name, the directory belongs to that node or is a copy of its
+		// directory. This node then joins under its own name.
 		if !errors.Is(err, membership.ErrNameTaken) {
 			*c = renamed
 			return list, err
@@ -55,8 +57,8 @@ func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run loca
 	return a.list, c.joinError(ctx, err)
 }
 
-// joinAsFormer joins with a state directory that was last used under another name than r's. The
-// entry of that name stays this node's. It gets the new name if that is configured.
+// joinAsFormer joins with a state directory that was last used under another name than r.name. The
+// node keeps the entry of that former name. If c.Name is set, the entry is renamed to it.
 func (c *Config) joinAsFormer(ctx context.Context, r request, run locate.Run, addrs []string) (*peers.Peers, error) {
 	r.name = run.Name
 	c.resume(run)
@@ -79,7 +81,8 @@ func (c *Config) joinAsFormer(ctx context.Context, r request, run locate.Run, ad
 	return c.orFormer(ctx, a.list, err, run)
 }
 
-// rejoin makes the request of a node that can start without an answer.
+// rejoin sends the request of a node that has joined before, and so can start even if no member
+// answers.
 func (c *Config) rejoin(ctx context.Context, r request, run locate.Run, addrs []string) (*peers.Peers, error) {
 	c.resume(run)
 	r.continues(run)
@@ -89,7 +92,8 @@ func (c *Config) rejoin(ctx context.Context, r request, run locate.Run, addrs []
 	return c.orFormer(ctx, a.list, err, run)
 }
 
-// orFormer returns list or, after an error, that of the last run.
+// orFormer returns list if err is nil. If the request has failed and ctx has not ended, it returns
+// the list of the last run.
 func (c *Config) orFormer(ctx context.Context, list *peers.Peers, err error, run locate.Run) (*peers.Peers, error) {
 	if err == nil || ctx.Err() != nil {
 		return list, c.joinError(ctx, err)

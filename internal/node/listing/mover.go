@@ -20,18 +20,20 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// maxAddresses bounds the addresses of this node that a member tries, and the peers that it probes,
-// in one attempt.
+// maxAddresses limits two things in one attempt: how many addresses of this node a member is asked
+// to dial, and how many peers this node probes.
 const maxAddresses = 8
 
 var (
 	errNoMember = errors.New("no other member answers at its listed address or at an address to join")
-	// errUnconfirmed means that the node has nothing to ask for, and does not know the present list yet.
+	// errUnconfirmed means that the node has no change to request, but has not yet seen the cluster's
+	// current list confirm its entry.
 	errUnconfirmed = errors.New("the peers list may be outdated")
 )
 
-// Mover keeps this node's entry at an address where members reach it. It asks them to edit the list,
-// because the voters may not reach the node until then. It is safe for concurrent use.
+// Mover keeps this node's entry at an address where members reach the node. It asks another member
+// to edit the list, because this node cannot write while the voters dial its old address. It is
+// safe for concurrent use.
 type Mover struct {
 	node      Node
 	registrar *Registrar // this node's own
@@ -42,8 +44,8 @@ type Mover struct {
 // NewMover returns the Mover of the node that r belongs to.
 func NewMover(r *Registrar) *Mover { return &Mover{node: r.node, registrar: r} }
 
-// PublishAddress blocks until the agreed list has host in this node's entry, or ctx ends.
-// own are the addresses of its machine.
+// PublishAddress blocks until this node's entry in the cluster's list has host, or until ctx ends.
+// own are the addresses of this machine.
 func (m *Mover) PublishAddress(ctx context.Context, host string, own []netip.Addr) {
 	fits := func(self *peers.Peer) bool { return !peerlist.Contradicts(self, host) }
 
@@ -55,16 +57,19 @@ func (m *Mover) PublishAddress(ctx context.Context, host string, own []netip.Add
 	})
 }
 
-// SettleAddress blocks until the agreed list has this node at a right IP address, or ctx ends. That is
-// one of own, the addresses of its machine in the order in which to try them, or one at which a member
-// reaches it, or one that a person has edited. It calls moved when the node must advertise another
-// address.
+// SettleAddress blocks until this node's entry in the cluster's list has an acceptable IP address,
+// or until ctx ends. An address is acceptable in three cases:
+//   - It is in own, the addresses of this machine, which are in the order in which to try them.
+//   - A member reaches the node there.
+//   - edited reports that a person has put it into the list.
+//
+// SettleAddress calls moved when the node must advertise another address.
 func (m *Mover) SettleAddress(ctx context.Context, own []netip.Addr, edited func(netip.Addr) bool, moved func(netip.Addr)) {
-	var listed, right netip.Addr // right is the result of the search for listed
+	var listed, right netip.Addr // right is the address that findAddress has chosen for listed
 
 	m.retryMove(ctx, func() (err error) {
 		now := m.listedIP()
-		if !now.IsValid() || now != right && edited(now) { // it was removed, has a host name, or must stay
+		if !now.IsValid() || now != right && edited(now) { // the entry is gone, has a host name, or was edited
 			return m.confirmEntry(ctx, func(self *peers.Peer) bool { return ipOf(self) == now })
 		}
 		if now != right && (now != listed || !right.IsValid()) {
@@ -85,8 +90,8 @@ func (m *Mover) SettleAddress(ctx context.Context, own []netip.Addr, edited func
 	})
 }
 
-// ReclaimAddress asks for host in place of a placeholder. It blocks until this node's entry has an address,
-// or until ctx ends.
+// ReclaimAddress asks members to put host into this node's entry, which has a placeholder because
+// another node has taken its address. It blocks until the entry has an address, or until ctx ends.
 func (m *Mover) ReclaimAddress(ctx context.Context, host string) {
 	m.retryMove(ctx, func() error {
 		list, _ := m.node.Cluster.AgreedPeers()
@@ -130,7 +135,8 @@ func ipOf(p *peers.Peer) netip.Addr {
 	return ip.Unmap()
 }
 
-// confirmEntry returns nil if this node's entry in the agreed list fits, after a linearizable read.
+// confirmEntry reads the cluster's list with a linearizable read. It returns nil if fits accepts
+// this node's entry there.
 func (m *Mover) confirmEntry(ctx context.Context, fits func(*peers.Peer) bool) error {
 	ctx, cancel := m.node.Late.WithTimeout(ctx, JoinTimeout, late.Commit)
 	defer cancel()
@@ -156,7 +162,7 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 	}
 
 	call, err := m.node.anyMember(ctx)
-	if err != nil && m.registrar.isInTheWay() { // the node that could dial back cannot start before this one has moved
+	if err != nil && m.registrar.isInTheWay() { // the only node that could dial back is waiting for this node's listed address
 		return m.findAddressAlone(ctx, listed, own)
 	}
 	if err != nil && m.isOnlyMember() {
@@ -178,7 +184,7 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 			return call.Advertise, nil
 		}
 
-		// A join would list the source of the connection, so that comes next.
+		// Try the source address that the member has seen next, because a join would list that address.
 		tried = append(tried, call.Advertise)
 		next = slices.DeleteFunc(slices.Insert(next, 0, reply.From), func(ip netip.Addr) bool {
 			return !ip.IsGlobalUnicast() || slices.Contains(tried, ip)
@@ -187,14 +193,16 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 	return netip.Addr{}, fmt.Errorf("%s reaches this node at none of %v: set Config.Advertise (kith agent --advertise)", call.Name, tried)
 }
 
-// isOnlyMember reports whether no node can become a member without reaching this one, as after a restore.
+// isOnlyMember reports whether this node is the cluster's only member, as after a restore. Other
+// nodes can then become members only by reaching it.
 func (m *Mover) isOnlyMember() bool {
 	members := m.node.Cluster.Status().Members
 	return len(members) == 1 && members[0].Name == m.node.Name
 }
 
-// newcomerToAsk returns a call to a node that can dial the only member back. While the addresses to join
-// lead to the listed address, that one stays: it may be a floating address that works only later.
+// newcomerToAsk returns a call to a node that is not yet a member, so that the only member can ask
+// it to dial back. It fails while Config.Join leads to the listed address. That address then stays
+// in the entry, because it may be a floating address that works only later.
 func (m *Mover) newcomerToAsk(ctx context.Context, listed netip.Addr) (link.Call, error) {
 	const advice = "if this node has left that address, correct Join or set Config.Advertise (--advertise)"
 
@@ -208,8 +216,9 @@ func (m *Mover) newcomerToAsk(ctx context.Context, listed netip.Addr) (link.Call
 	return m.node.anyNewcomer(ctx)
 }
 
-// findAddressAlone is findAddress without another member. The node moves to an address of its machine to
-// which the addresses to join lead, unless it reaches itself at the listed one.
+// findAddressAlone is findAddress for a node that has no other member to ask. If the node reaches
+// itself at the listed address, that address stays. Otherwise it chooses an address of this machine
+// that Config.Join leads to.
 func (m *Mover) findAddressAlone(ctx context.Context, listed netip.Addr, own []netip.Addr) (netip.Addr, error) {
 	other, _ := m.node.Link.Identify(ctx, netip.AddrPortFrom(listed, m.node.Link.Addr().Port()).String())
 	if other.Incarnation == m.node.Incarnation {
@@ -222,8 +231,9 @@ func (m *Mover) findAddressAlone(ctx context.Context, listed netip.Addr, own []n
 	return netip.Addr{}, errUnconfirmed // the next node that joins can be asked
 }
 
-// firstToJoin returns the first of ips to which an address to join leads, with this node's control port.
-// If it finds none, it returns zero, and the error of a lookup that has failed. An unknown name is no failure.
+// firstToJoin returns the first of ips that an address in Config.Join resolves to, with this node's
+// control port. If there is none, it returns the zero Addr and the error of a failed lookup, if
+// any. A name that does not exist is not an error.
 func (m *Mover) firstToJoin(ctx context.Context, ips []netip.Addr) (netip.Addr, error) {
 	var failure error
 	for _, addr := range m.node.JoinAddrs {
@@ -241,8 +251,9 @@ func (m *Mover) firstToJoin(ctx context.Context, ips []netip.Addr) (netip.Addr, 
 	return netip.Addr{}, failure
 }
 
-// publish asks once for host in this node's entry. The requests of a swap must meet at one member.
-// So it asks the leader, and then another member: an empty node asks only at its addresses to join.
+// publish makes one attempt to put host into this node's entry. If two nodes swap their addresses,
+// both requests must reach the same member. So publish asks the leader first. It then asks another
+// member too, because a node without state sends its request only to the addresses in Config.Join.
 func (m *Mover) publish(ctx context.Context, host string, own []netip.Addr) error {
 	request := peerlist.JoinRequest{Advertise: host, Addresses: own, IfListed: true}
 	alone, leader := len(m.node.others()) == 0, m.node.Cluster.Status().Leader
@@ -276,8 +287,8 @@ func (m *Mover) Join(ctx context.Context, name, addr string, request peerlist.Jo
 	return errorOf(m.node.request(ctx, link.Call{Name: name, Addr: addr, Purpose: link.Join}, request))
 }
 
-// CheckHolder returns a *membership.NameTakenError if another run of this node answers at its entry
-// self. It blocks for less than a second, unless nodes are late.
+// CheckHolder returns a *membership.NameTakenError if another process with this node's name answers
+// at the address in self. It blocks for less than a second, unless busy programs delay the nodes.
 func (m *Mover) CheckHolder(ctx context.Context, self *peers.Peer) error {
 	if !m.node.runs(ctx, placement.Probe{Name: self.Name, Addr: self.ControlEndpoint(), Except: m.node.Incarnation}) {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/kith-go/kith/internal/node/placement"
 )
 
-// Registrar serves the requests for an entry. It is safe for concurrent use.
+// Registrar serves the requests of nodes that want an entry in the peers list, or a new address in
+// their entry. It is safe for concurrent use.
 type Registrar struct {
 	node    Node
 	batches batcher
@@ -25,8 +26,9 @@ func NewRegistrar(running context.Context, node Node) *Registrar {
 	return &Registrar{node: node, batches: batcher{node: node, running: running}}
 }
 
-// Place adds a node to the agreed list, or updates its entry. It blocks for the probes, which end with
-// ctx, and for two writes at most, each of which ends after JoinTimeout.
+// Place adds a node to the cluster's list, or updates its entry. It may first dial addresses to
+// learn which nodes run there; ctx limits those probes. It then makes two writes at most, and waits
+// up to JoinTimeout for each.
 func (r *Registrar) Place(ctx context.Context, request placement.Request) peerlist.JoinReply {
 	facts := placement.Facts{List: r.node.Peers(), Recorded: r.node.Recorded}
 	d := r.decide(request, facts)
@@ -45,8 +47,9 @@ func (r *Registrar) Place(ctx context.Context, request placement.Request) peerli
 	return reply
 }
 
-// decide adds the facts that can change during a probe. It decides and records in one step, so that
-// of two nodes that swap at the same moment, one finds the request of the other.
+// decide calls placement.Decide with the current members and waiting requests, which can change
+// during a probe. It decides and records the request under one lock. So if two nodes swap their
+// addresses at the same moment, the second request finds the first.
 func (r *Registrar) decide(request placement.Request, facts placement.Facts) placement.Decision {
 	for _, m := range r.node.Cluster.Status().Members {
 		facts.Members = append(facts.Members, m.Name)
@@ -69,9 +72,9 @@ func (r *Registrar) isInTheWay() bool {
 	return r.waiting.For(r.node.Name, time.Now())
 }
 
-// DialBack tries the control address that the caller advertises. Later in the reply means that
-// nothing has answered there. The probe is anonymous, because the address may be another cluster's.
-// It blocks as link.Link.Dial does.
+// DialBack dials the control address that the caller advertises, and replies whether the caller
+// answers there. If nothing answers, the reply has Later set. The probe does not identify this
+// node, because the address may belong to another cluster. DialBack blocks as link.Link.Dial does.
 func (r *Registrar) DialBack(ctx context.Context, hello link.Hello) peerlist.JoinReply {
 	other, err := r.node.Link.Identify(ctx, hello.Addr.String())
 	switch {

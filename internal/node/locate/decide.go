@@ -36,43 +36,51 @@ const (
 	AskMember          // and set Facts.Joined; for an observer, the decision is final
 )
 
-// Choice is a path, and why it was chosen. Without a path, the reason says why there is none.
+// Choice is a path, and the reason why it was chosen. If Path is empty, Reason says why there is
+// none.
 type Choice struct{ Path, Reason string }
 
-// Decision says where a node's files are. The fields below Ask are set as far as it permits.
+// Decision says where a node's files are. While Ask is not Nothing, the fields that depend on the
+// answer are not set.
 type Decision struct {
 	Ask    Question
 	Source Source
 
-	// File is the peers file. The node finds its key and its state by this path, so with a server
-	// it is set even if the file is missing or another cluster's.
+	// File is the peers file. The node derives the places of its key and its state from this path. So
+	// File is also set if the list comes from a server, even if the file is missing or belongs to
+	// another cluster.
 	File Choice
-	// Copy is the preferred file for the list of a server.
+	// Copy is the preferred file for the local copy of a server's list.
 	Copy Choice
-	// Ignored is the file that a node with a server would follow without it. It may be Copy.
+	// Ignored is the peers file that the node would follow if it had no server. It may be Copy.
 	Ignored peerlist.File
-	// Searched are the places where a file could appear that the node would use after a restart.
+	// Searched are the paths of the search. If a peers file appears at one, the node uses it after a
+	// restart.
 	Searched []string
 	// Last duplicates [Facts.Last].
 	Last string
 
-	// List is the list from Source or, after Fault, its content in the node's last run.
+	// List is the list from Source. If Source is unusable, Fault says why, and List is the list of the
+	// node's last run.
 	List  *peers.Peers
 	Fault error
 
-	// Key is the cluster key. Its Path may be missing. If members refuse the key of an observer,
-	// the observer tries OtherKeys.
+	// Key is the cluster key. The file at its Path may not exist. If members refuse the key of an
+	// observer, the observer tries OtherKeys.
 	Key       Key
 	OtherKeys []Key
 	// Former is the last run of a node that joins. It is zero if there was none.
 	Former Run
-	// Restored are the unused restores for its name in default directories, if it has no last run.
-	// They may be for other services. Only [Resolve] sets this field.
+	// Restored are state directories in the default places that "kith restore" has written for this
+	// node's name, and that no node has used. They may belong to other services. Only [Resolve] sets
+	// this field, and only if the node has no last run.
 	Restored []Run
 
-	// Cluster is the configured label, or that of the run in which the node has joined.
+	// Cluster is the cluster's label: the configured one, or the label of the cluster that the node has
+	// joined.
 	Cluster string
-	// Start is the list that has Self, the node's entry. It is List, or that of the last run.
+	// Self is the node's entry, and Start is the list in which it was found: List, or the list of the
+	// last run.
 	Start *peers.Peers
 	Self  *peers.Peer
 
@@ -81,7 +89,8 @@ type Decision struct {
 	Dir        Choice
 	DirErr     error
 	LeftBehind LeftBehind
-	// Owner is what the node records for its next start: in Dir, or as an observer in RecordFile.
+	// Owner describes the node, so that its next start can recognize this run. A member stores it in
+	// Dir, and an observer in RecordFile.
 	Owner      statedir.Node
 	RecordFile string
 
@@ -147,7 +156,7 @@ func Decide(f Facts) (Decision, error) {
 	return d, f.settle(&d, named)
 }
 
-// settle completes a decision that has its list and its key.
+// settle adds the entry and the state directory to a decision that has its list and its key.
 func (f Facts) settle(d *Decision, named bool) error {
 	if d.Source == Standalone {
 		d.Start, d.Self = d.List, d.List.Peers[0].Clone()
@@ -168,7 +177,7 @@ func (f Facts) settle(d *Decision, named bool) error {
 	return nil
 }
 
-// owner returns what a node with this list records, except for its entry.
+// owner returns the Owner of a node with this list, without the fields that come from its entry.
 func (f Facts) owner(d Decision, list *peers.Peers) statedir.Node {
 	n := statedir.Node{Cluster: f.label(list), Key: fingerprint(d.Key.Key), Peers: f.WorkDir.abs(d.File.Path)}
 	if d.Source == FromServer {
@@ -208,7 +217,8 @@ func (d Decision) Explain() []kithtype.Location {
 	}
 }
 
-// WithFault adds to the error of a start that the node has used the list of its last run.
+// WithFault returns the error of a start with a note, if the node has had to use the list of its
+// last run.
 func (d Decision) WithFault(err error) error {
 	if err == nil || d.Fault == nil {
 		return err

@@ -7,42 +7,45 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// This file has the ways to ask "is this mine?". They differ in what the node knows at that point, and
-// in what a wrong answer would cost.
+// The functions in this file decide whether something on the disk belongs to this node. A run is
+// what an earlier process has recorded in its state directory. The functions differ in how much the
+// node knows at that point, and in the cost of a wrong answer.
 //
-// Of an earlier run, when the node knows only its settings:
+// For a run, while the node knows only its settings:
 //
-//	isNeighbour     not mine: the configured label or key differs
-//	searchedAlike   probably mine: the same places of the search, and no other name
+//	isNeighbour     no: the configured label or key differs
+//	searchedAlike   probably: the run searched the same places, and had no other name
 //
-// Of a peers file, beyond [Compare]:
+// For a peers file, in addition to [Compare]:
 //
-//	contradicts     not mine: the configured label or key differs
-//	hasMoved        mine: the list of my run, with new addresses
-//	judge           either, by the best evidence of a node with a server
+//	contradicts     no: the configured label or key differs
+//	hasMoved        yes: it is the list of this node's run, with new addresses
+//	judge           yes or no, for a node whose list comes from a server
 //
-// Of a state directory, when the node also knows its list, key and entry:
+// For a state directory, once the node also knows its list, key and entry:
 //
-//	sameCluster     my cluster's: by the label, else the key, the peers file or the address
-//	hadPort         perhaps mine all the same: it had my control port
-//	continues       mine: my address, and my key or the source of my list
-//	isOtherCluster  not mine: another label, and also another key or peers file
-//	replaces        safe to leave behind: not mine, or only a port on loopback is the same
+//	sameCluster     the same cluster: by the label, else the key, the peers file or the address
+//	hadPort         perhaps: the run had this node's control port
+//	continues       yes: the same address, and the same key or source of the list
+//	isOtherCluster  no: another label, and also another key or peers file
+//	replaces        safe to leave behind: another cluster, or only a port on loopback is the same
 
-// isNeighbour reports whether the node is configured with another label or key than the run had. A
-// configured directory is the node's own in any case.
+// isNeighbour reports whether the run belongs to another service, because the node is configured
+// with another label or key than the run had. It reports false if Config.Dir is set, because that
+// directory is always the node's own.
 func (f Facts) isNeighbour(r Run) bool {
 	return f.Dir == "" && (conflict(f.Cluster, r.Cluster) || f.isOtherKey(r.Key))
 }
 
-// searchedAlike reports whether the run has recorded the same search as this node makes, and has no
-// other name. Two services like that cannot be told apart.
+// searchedAlike reports whether the run searched for its peers file in the same places as this
+// node, and its name does not differ from the configured one. Two services with such settings
+// cannot be told apart.
 func (f Facts) searchedAlike(r Run) bool {
 	return agree(r.Record.Search, f.searchID()) && (f.Name == "" || f.Name == r.Name)
 }
 
-// contradicts reports whether the node is configured with another label or key than the valid peers
-// file at path has.
+// contradicts reports whether the node's configured label or key differs from the label in the
+// peers file at path, or from the key beside that file. The file must be valid.
 func (f Facts) contradicts(path string) bool {
 	beside := fingerprint(f.Keys[keyBeside(path)].Key)
 	return conflict(f.Cluster, label(f.Files[path].List)) || f.isOtherKey(beside)
@@ -64,14 +67,15 @@ func (f Facts) hasMoved(r Run, path string) bool {
 	return f.copyOf(r) == f.WorkDir.abs(path) && !f.hasAddress(before)
 }
 
-// judge says whether the valid file at path describes the cluster of a node with a server. It uses
-// the best evidence that the node has. answer is nil until the server has answered.
+// judge says whether the valid peers file at path describes this node's cluster, for a node whose
+// list comes from a server. The cases go from the strongest evidence to the weakest. answer is the
+// server's list, or nil until the server has answered.
 func (f Facts) judge(path string, answer *peers.Peers) Verdict {
 	list, known := f.Files[path].List, f.knownLists()
 	same := func(own *peers.Peers) bool { return Compare(list, own) == Mine }
 	fits := func(r Run) bool { return slices.ContainsFunc(r.lists(), same) || f.hasMoved(r, path) }
 
-	// These runs are of this node before its URL changed, or of another service.
+	// These runs belong either to this node, from before its URL changed, or to another service.
 	likely := filter(f.ownRuns(), func(r Run) bool { return f.used(r, f.home()) && len(r.lists()) > 0 })
 
 	switch {
@@ -105,10 +109,11 @@ func sameCluster(a, b statedir.Node) bool {
 	return a.Address == b.Address
 }
 
-// hadPort reports whether a run may be this node's because it had its control port, which two
-// services cannot share.
+// hadPort reports whether the run had this node's control port. Two services on one machine cannot
+// share a port, so the run may belong to this node.
 func (f Facts) hadPort(r Run, self statedir.Node) bool {
-	// Projects with peers files of their own take turns on one port of the loopback interface.
+	// On a laptop, several projects with their own peers files may use the same loopback port at
+	// different times.
 	if r.hasOtherFile(self) && isLoopback(self) {
 		return false
 	}
@@ -116,12 +121,14 @@ func (f Facts) hadPort(r Run, self statedir.Node) bool {
 		return true
 	}
 
-	// With another address, it may be a second node on loopback, or in a container.
+	// The run had another address. If either address is on loopback, or the directory is in use, the
+	// run may belong to a second node on this machine, for example in a container.
 	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.isInUse(r.Dir)
 }
 
-// continues reports whether the node still has the address of a former owner, and its key or,
-// without another key, the source of its list.
+// continues reports whether the node is the former owner of a directory. It must have the same
+// address. It must also have the former key, or else the same source of its list and no conflicting
+// key.
 func continues(former statedir.Node, d Decision) bool {
 	self := d.Owner
 	sameSource := agree(former.Peers, self.Peers) || agree(former.Server, self.Server)
@@ -137,8 +144,9 @@ func (r Run) isOtherCluster(self statedir.Node) bool {
 	return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key)
 }
 
-// replaces reports whether the node seems to begin a new cluster at the port of the run: the run is of
-// another cluster, or has only a port on loopback in common with it.
+// replaces reports whether the node seems to begin a new cluster at the port of the run. That is so
+// if the run belongs to another cluster, or if a loopback port is all that the run and the node
+// have in common.
 func (d Decision) replaces(r Run) bool {
 	return r.isOtherCluster(d.Owner) || isLoopback(d.Owner) && !r.FileGone && !continues(r.Node, d)
 }
