@@ -16,23 +16,23 @@ const (
 	DefaultBackupKeep = 24
 )
 
-// Backups configures scheduled backups. The zero value makes none on this node.
+// Backups configures scheduled backups. With the zero value, this node makes no backups.
 //
 // Nodes that share a Dir take their backups together: one of them makes a backup when the newest
-// one there is older than Every. If that node fails, another one tries. [Status].Backup describes
-// the last backup, and `kith doctor` warns when it is two intervals old.
+// backup in Dir is older than Every. If that node fails, another node tries. [Status].Backup
+// describes the last backup, and `kith doctor` warns when that backup is two intervals old.
 //
 // A clock that is ahead, a crash or a full quota can cause extra backups.
 type Backups struct {
 	// Dir is the directory for the backups; it is created if necessary. It should not be on the
-	// disk of the state directory. If it is, a backup fails unless it leaves enough space for the
-	// log and the snapshots. A node that does not share its directory makes its own backups. A
-	// directory that cannot be written causes a warning, and does not make [Start] fail.
+	// disk of the state directory. On that disk, a backup fails if it would leave too little space
+	// for the Raft log and the snapshots. A node that does not share its directory makes its own
+	// backups. A directory that cannot be written causes a warning, and does not make [Start] fail.
 	Dir string
 	// Every is the interval, at least one second. 0 means [DefaultBackupEvery].
 	Every time.Duration
-	// Keep is how many backups of this cluster stay in Dir. 0 means [DefaultBackupKeep]. Older ones
-	// are deleted after a new one was verified.
+	// Keep is how many backups of this cluster stay in Dir. 0 means [DefaultBackupKeep]. Older
+	// backups are deleted after a new backup has been verified.
 	Keep int
 }
 

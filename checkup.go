@@ -17,18 +17,18 @@ type Checkup struct {
 	Status Status `json:"status"`
 	// Consensus duplicates Status.Consensus, which JSON omits.
 	Consensus *ConsensusStatus `json:"consensus"`
-	// SyncP99 is the 99th percentile of recent fsync times, corrected for a busy program. Unlike
-	// Consensus.SyncP99, which JSON omits, it excludes the time that the node probably spent
-	// waiting for a processor.
+	// SyncP99 is the 99th percentile of recent fsync times, corrected for a busy program. It
+	// excludes the time that the node probably spent waiting for a processor. Consensus.SyncP99,
+	// which JSON omits, includes that time.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
 	// DiskRecovered reports that the disk is fast again, although SyncP99 is still high because of
-	// earlier fsyncs. A disk has recovered when no fsync has been slow for 20 s. If it has stalled
-	// three times or more, it must stay fast for three times the interval between the stalls, up to
-	// an hour. An idle node tests a slow disk with one small fsync every few seconds.
+	// earlier fsyncs. A disk has recovered when no fsync has been slow for 20 s. If the disk has
+	// stalled three times or more, it must stay fast for three times the interval between the
+	// stalls, up to an hour. An idle node tests a slow disk with one small fsync every few seconds.
 	DiskRecovered bool `json:"disk_recovered,omitempty"`
 
 	// Faults are the problems of this node itself, including every reason why it is not ready.
-	// Unlike Status.Problems, they omit problems of other nodes and of the quorum.
+	// Unlike Status.Problems, Faults omits problems of other nodes and of the quorum.
 	Faults []string `json:"faults"`
 	// Warnings describe parts of this node's configuration that work now and may fail later.
 	Warnings []string `json:"warnings,omitempty"`
@@ -36,8 +36,8 @@ type Checkup struct {
 	// StateLimit is the quota for Consensus.StateBytes, 0 if the node does not know it.
 	StateLimit uint64 `json:"state_limit"`
 	// LockBytes is the part of Consensus.StateBytes that is used by locks, groups, shards, sessions
-	// and events. LockLimit is their quota, which is in addition to StateLimit. Both are 0 if the
-	// node does not know them.
+	// and events. LockLimit is the quota for LockBytes, and is in addition to StateLimit. Both
+	// fields are 0 if the node does not know the values.
 	LockBytes uint64 `json:"lock_bytes,omitempty"`
 	LockLimit uint64 `json:"lock_limit,omitempty"`
 	// EventBytes is the part of LockBytes that the cluster frees when locks need the space. From
@@ -62,7 +62,7 @@ type Checkup struct {
 	// names of clients and the prefixes of keys.
 	Load kithtype.Load `json:"load,omitzero"`
 	// Locations say where the node has found its peers file, its key and its state directory, and
-	// why. Releases before 0.8.0 have none.
+	// why it chose them. Releases before 0.8.0 report no locations.
 	Locations []kithtype.Location `json:"locations,omitempty"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. If the list has more than nine
@@ -77,7 +77,7 @@ type Checkup struct {
 type PeerCheckup struct {
 	// Name is the peer's name.
 	Name string `json:"name"`
-	// Gossip is the status that gossip reports, "" for a peer that it has never seen.
+	// Gossip is the status that gossip reports, "" for a peer that gossip has never seen.
 	Gossip string `json:"gossip"`
 	// Control is the result for the control port over TCP.
 	Control PortCheckup `json:"control"`
@@ -115,8 +115,8 @@ type PortCheckup struct {
 
 // Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
 // blocks for at most six seconds, or until ctx ends. Ports that have not answered by then count as
-// silent. If the disk hangs, Checkup waits three seconds for it, even after ctx has ended. In a
-// busy program, both limits grow with [ConsensusStatus].SchedulingDelay.
+// silent. If the disk hangs, Checkup waits three seconds for the disk, even after ctx has ended. In
+// a busy program, both limits grow with [ConsensusStatus].SchedulingDelay.
 func (n *Node) Checkup(ctx context.Context) Checkup { return n.newCheckup(n.health.Checkup(ctx)) }
 
 // newCheckup converts c to the public type.
@@ -149,7 +149,7 @@ func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
 
 // CheckPeers tries to reach the named peers or observers on each port, as [Node.Checkup] does. It
 // skips this node. It blocks until all checks are done or ctx ends. If a name is unknown, or ctx
-// ends before its check begins, the ports in its result have an empty Address.
+// ends before its check begins, the ports in the result for that name have an empty Address.
 func (n *Node) CheckPeers(ctx context.Context, names ...string) []PeerCheckup {
 	return newPeerCheckups(n.health.CheckPeers(ctx, names))
 }
@@ -181,7 +181,7 @@ func (n *Node) handleCheckup(ctx context.Context, request transport.Message) (tr
 	}
 
 	c := n.Checkup(ctx)
-	if request.Header[usage.Header] == "" || request.Peer == "" { // clients of the message port may not read keys
+	if request.Header[usage.Header] == "" || request.Peer == "" { // clients of the message port must not see keys
 		c.Load.Usage = kithtype.Usage{}
 	}
 	return jsonMessage(c)

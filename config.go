@@ -21,7 +21,7 @@ import (
 //
 //   - Dir: where the node keeps its state.
 //   - Logger: by default, the node logs only warnings and errors.
-//   - NoBootstrap: set it once the cluster exists, so that no second one can form.
+//   - NoBootstrap: set it once the cluster exists, so that no second cluster can form.
 //   - Name: only if the node cannot find its entry in the peers list, as behind NAT.
 //
 // The peers list comes from the file $PEERS_PATH, from a peers.json in a directory such as /etc, or
@@ -59,8 +59,9 @@ type Config struct {
 	Peers *peers.Peers
 
 	// Join lets a node without a peers file join a cluster. It is the control address of any
-	// member, HOST:PORT, or several with commas. The node tries all addresses of a host name, and
-	// needs one answer. The member adds the node to the cluster's list, up to [MaxPeers].
+	// member, HOST:PORT, or several such addresses separated by commas. The node tries all
+	// addresses of a host name, and one answer is enough. The member that answers adds the node to
+	// the cluster's list, which can grow to [MaxPeers] entries.
 	//
 	// The node remembers the list and its name, so later starts need no Join. If the node was
 	// removed from the list, a start with Join adds it again. A start also updates the node's entry
@@ -68,40 +69,44 @@ type Config struct {
 	// is updated when the machine gets a new IP address. If all members get new addresses at once,
 	// they find each other through Join.
 	//
-	// A node that has a peers list but no state also asks these addresses, and joins a cluster that
-	// it finds there instead of forming one. If it finds only nodes without state that have other
-	// lists, one node forms the cluster and the others join it. If no address answers, the node
-	// uses its own list. The status and the log warn if an address leads to another cluster.
+	// A node that has a peers list but no state also asks the addresses in Join. If it finds a
+	// cluster there, it joins that cluster instead of forming a new one. If it finds only nodes
+	// that also have no state, and whose lists differ from its own, one node forms the cluster and
+	// the others join it. If no address answers, the node uses its own list. The status and the log
+	// warn if an address leads to another cluster.
 	Join string
-	// Expect lets new nodes form a cluster without a peers file. If it is 0, a node with Join only
-	// joins an existing cluster. Give all nodes the addresses of the first nodes, and their number:
+	// Expect lets new nodes form a cluster without a peers file. If Expect is 0, a node with Join
+	// can only join an existing cluster. On all nodes, set Join to the addresses of the first
+	// nodes, and Expect to the number of those nodes:
 	//
 	//	Config{Join: "alpha:7000,bravo:7000,charlie:7000", Expect: 3}
 	//
-	// The nodes join any cluster that they find there. Otherwise they form one when all addresses
-	// answer and Expect nodes have met; observers do not count. Start blocks until then, or until
-	// its context ends. Set NoBootstrap afterwards, or new nodes can form a second cluster.
+	// The nodes join any cluster that they find at those addresses. Otherwise they form a cluster
+	// when all addresses answer and Expect nodes have met; observers do not count. Start blocks
+	// until then, or until its context ends. Set NoBootstrap afterwards, or new nodes can form a
+	// second cluster.
 	//
 	// The node listens on the control port in Join, unless JoinPort is set. If a host name in Join
-	// matches the node's name, as alpha.example.org matches alpha, it is the default of Advertise.
-	// If an observer's own address is in Join, set Expect and JoinPort on the observer, so that it
-	// answers at that address.
+	// matches the node's name, as alpha.example.org matches alpha, that host name is the default of
+	// Advertise. If an observer's own address is in Join, set Expect and JoinPort on the observer,
+	// so that it answers at that address.
 	//
 	// A node ignores Expect if it is already a member, or has a peers file or a list server.
 	Expect int
-	// JoinPort is the message port of a node that joins; the control port is 1000 above it. If it
-	// is 0, the node uses the same ports as the member that it asks. If that member is on the same
-	// machine, the node uses the next ports that are free in the list; with Expect, it can take the
-	// ports of a stopped member instead. For an observer, 0 lets the system choose.
+	// JoinPort is the message port of a node that joins; the control port is 1000 above it. If
+	// JoinPort is 0, the node uses the same ports as the member that it asks. If that member is on
+	// the same machine, the node uses the next ports that are free in the peers list; with Expect,
+	// the node can take the ports of a stopped member instead. For an observer, 0 lets the system
+	// choose.
 	JoinPort uint16
 	// Advertise is the IP address or host name at which other nodes reach this one, as behind NAT.
 	// It does not change where the node listens. HOST:PORT also sets the control port, instead of
-	// JoinPort. By default, a node that joins has the address that the member sees, and an observer
-	// has the address from which it connects.
+	// JoinPort. By default, a node that joins has the address from which the admitting member sees
+	// it connect, and an observer has the address from which it connects.
 	//
-	// A node with a peers list needs no Advertise. If it is set anyway, the node uses it to find
-	// its entry, or as the address to which the entry's host name resolves. Start fails if
-	// Advertise contradicts the entry.
+	// A node with a peers list needs no Advertise. If Advertise is set anyway, the node uses the
+	// value to find its entry, or treats it as the address to which the entry's host name resolves.
+	// Start fails if Advertise contradicts the entry.
 	Advertise string
 	// Bind is the one IP address on which the control port and the message port listen. Empty,
 	// 0.0.0.0 and :: mean all addresses, unless the node's entry is on loopback. A standalone node
@@ -112,43 +117,48 @@ type Config struct {
 	// with a loopback address, which members on other machines cannot reach.
 	Bind string
 	// Observer makes this node an observer: it has the whole API and a copy of the state in memory,
-	// but is in no peers list and never votes. It needs only the key, and Join or the voters' list.
-	// Edits of its list do not apply to the cluster. Its default name is the host's name with a
-	// random suffix, and its PID only orders it in groups.
+	// but is in no peers list and never votes. It needs only the cluster key, and either Join or
+	// the peers list that the voters use. Edits of an observer's list do not apply to the cluster.
+	// Its default name is the host's name with a random suffix, and its PID only determines its
+	// order in groups.
 	//
 	// Start blocks until the cluster exists, or until its context ends. It fails if a member is below
 	// feature level 2, if Name is in the list, or if Dir, BootstrapVoters, WritePeers or Standalone
 	// is set.
 	//
 	// An observer has the guarantees of a member while it reaches the leader, with two exceptions.
-	// Its crash is detected only if the leader and a majority of the voters have been able to reach
-	// its current address. And the cluster forgets an observer that has no session and is silent
-	// for 5 s, which needs a majority; [Node.Members] shows that up to 30 s later. A write in
-	// progress then has an unknown outcome, while Acquire, Join, Lead and Run try again.
+	// An observer's crash is detected only if the leader and a majority of the voters have been
+	// able to reach its current address. And the cluster forgets an observer that has no session
+	// and is silent for 5 s. This removal needs a majority, and [Node.Members] shows it up to 30 s
+	// later. A write that is in progress on a forgotten observer has an unknown outcome, while
+	// Acquire, Join, Lead and Run try again.
 	Observer bool
-	// WritePeers makes the node write the cluster's list to its peers file whenever the list changes.
-	// Unknown keys stay, and edits of the file still apply. A node that joins creates the file if
-	// PeersPath is set. WritePeers has no effect with Peers or a list server. Do not set it where
-	// configuration management restores the file: that would undo every change.
+	// WritePeers makes the node write the cluster's list to its peers file whenever the list
+	// changes. JSON keys that kith does not know stay in the file, and edits of the file still
+	// apply. A node that joins creates the file if PeersPath is set. WritePeers has no effect with
+	// Peers or a list server. Do not set it where configuration management restores the file: that
+	// would undo every change.
 	//
 	// With Expect, the file is only a record of the addresses: kith still updates the node's entry
 	// when the machine's address changes. If you edit an address in the file and Advertise is not
-	// set, kith keeps your address until the machine has used it. After that, kith updates the
-	// entry again.
+	// set, kith keeps the edited address until the machine has actually had that address. After
+	// that, the entry follows the machine's address again.
 	WritePeers bool
 	// ForgetAfter is how long a peer may be gone before the leader removes it from the cluster's
 	// list. It is at least a minute, and 0 means never. The time restarts whenever the Raft leader
-	// changes, as it does in each deploy; an hour suits most clusters. Set it on all nodes. Voters
-	// are never removed, and the field has no effect with a list server.
+	// changes, which happens in each deploy; an hour suits most clusters. Set ForgetAfter on all
+	// nodes. Voters are never removed, and the field has no effect with a list server.
 	ForgetAfter time.Duration
 
 	// Standalone lets a node without a peers list run alone, although it seems to belong to a
-	// cluster. By default Start then fails with [ErrNoPeers]. Otherwise, if the file were missing
-	// on all replicas, each would become a leader. A node seems to belong to a cluster if:
+	// cluster. By default, Start fails with [ErrNoPeers] for such a node. Without that check, each
+	// replica would become a leader if the peers file were missing on all of them. A node seems to
+	// belong to a cluster if:
 	//
 	//   - Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set;
 	//   - $PEERS_PATH or $KITH_KEY_FILE is set;
-	//   - it finds a key where it searches for the peers file, or state from a run with peers.
+	//   - it finds a cluster key in a place where it searches for the peers file, or it finds state
+	//     from an earlier run that had other peers.
 	//
 	// Standalone has no effect if there is a list. A file that appears later is ignored.
 	//
@@ -157,11 +167,13 @@ type Config struct {
 	// $PEERS_SYNC_URL.
 	Standalone bool
 	// StandaloneUntilListed is like Standalone, but the node keeps looking for a peers file, as it
-	// does with the zero Config. When a file lists it with others, the node halts until it is
-	// restarted: its locks end, and its calls fail with [ErrStateLost].
+	// does with the zero Config. When a file appears that lists this node together with other
+	// peers, the node halts until it is restarted: its locks end, and its calls fail with
+	// [ErrStateLost].
 	//
-	// The node looks for the file four times a second. It recognizes its entry by the addresses that
-	// the machine had at the start. It uses newer addresses only if a cluster key is beside the file.
+	// The node looks for the file four times a second. It recognizes its entry by the addresses
+	// that the machine had at the start. It considers addresses that the machine has gained later
+	// only if a cluster key is beside the file.
 	StandaloneUntilListed bool
 
 	// Cluster is the cluster's name. Nodes with different cluster names refuse each other. Empty
@@ -171,21 +183,22 @@ type Config struct {
 
 	// Dir is the state directory. Empty means <cluster>/<name> in the first directory of
 	// $STATE_DIRECTORY, else in /var/lib/kith for root, else in $XDG_STATE_HOME/kith or
-	// ~/.local/state/kith. If Dir is empty, a cluster of one keeps its state in memory. It uses the
-	// default directory only if it had other peers in an earlier run, or if Join or NoBootstrap is
-	// set.
+	// ~/.local/state/kith. If Dir is empty, a cluster of one keeps its state in memory. Such a node
+	// uses the default directory only if it had other peers in an earlier run, or if Join or
+	// NoBootstrap is set.
 	//
 	// The directory identifies the node, even if its name, PID or address changes. It is created
 	// with mode 0700, and belongs to one process at a time. Never copy it, share it or restore it
 	// from a backup: other nodes rely on the votes that it records.
 	//
 	// A file lock keeps other processes out, but some network file systems lack such locks. Without
-	// Dir, nodes on one machine refuse to start if their names and addresses change at once.
+	// Dir, several nodes on one machine refuse to start if both their names and their addresses
+	// have changed, because they cannot tell which default directory belongs to which node.
 	Dir string
 
-	// Key is the secret cluster key, from [NewKey] or `kith keygen`. Do not print a Config that has
-	// one. During a change of keys, `kith keygen --rotate` adds a second line with another key, which
-	// the node also accepts.
+	// Key is the secret cluster key, from [NewKey] or `kith keygen`. Do not print a Config that
+	// contains a key. During a change of keys, `kith keygen --rotate` adds a second line with
+	// another key, which the node also accepts.
 	//
 	// Empty means the file $KITH_KEY_FILE, else the file "key" beside the peers file. If the node
 	// has found /etc/peers.json by searching, it tries /etc/kith/key before /etc/key. Other users
@@ -202,11 +215,11 @@ type Config struct {
 	// has at most 63 letters, digits, dots, dashes and underscores, and begins with a letter or digit.
 	//
 	// If the running nodes are in three zones or more, any one zone can fail. Writes then resume
-	// after one election, rarely two. A voter that is already down counts as a further failure until
-	// it is replaced. The votes spread again when the zone is ready, or up to ten minutes later if
-	// it has failed repeatedly.
+	// after one election, rarely two. A voter that is already down counts as a further failure
+	// until it is replaced. The votes spread over all zones again when the nodes of the failed zone
+	// are ready, or up to ten minutes later if that zone has failed repeatedly.
 	Zone string
-	// Tags are labels of this node that others see in [membership.Member], at most
+	// Tags are labels of this node that other nodes see in [membership.Member], at most
 	// membership.MaxTags bytes as JSON. [Node.SetTags] changes them.
 	Tags map[string]string
 
@@ -236,31 +249,34 @@ type Config struct {
 	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for running handlers and queued
 	// messages. 0 means [DefaultDrainTimeout], 2 s, and a negative value means no wait.
 	//
-	// Leave waits the same time again for the functions that Group.Lead runs; see [Node.Leave]. The
-	// node's HTTP server and gateways also wait this long for running calls when they stop. The
-	// HTTP server waits at least 3 s, and the gateways for Redis and unix sockets at least 5 s.
+	// Leave waits another DrainTimeout for the functions that Group.Lead runs; see
+	// [Node.Leave]. The node's HTTP server and gateways also wait this long for running calls when
+	// they stop. The HTTP server waits at least 3 s, and the gateways for Redis and unix sockets at
+	// least 5 s.
 	DrainTimeout time.Duration
 
 	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it. 0
 	// means the maximum, [DefaultElectionTimeout], 500 ms. The timeout grows automatically while
-	// the voters answer slowly. The minimum is [MinElectionTimeout], 100 ms. It makes the default
-	// SessionTTL one second, and suits clusters whose round trips and fsyncs take a few
+	// the voters answer slowly. The minimum is [MinElectionTimeout], 100 ms. The minimum makes the
+	// default SessionTTL one second, and suits clusters whose round trips and fsyncs take a few
 	// milliseconds.
 	//
-	// Set the same value on all nodes, observers too. A mixture is safe, but a short session may end
-	// while voters with a longer timeout replace their leader, or when its node loses the link to
-	// the leader. That applies to sessions shorter than eight of the voters' timeouts. With a single
-	// voter, one fsync of 0.7 s can end all sessions of one second.
+	// Set the same value on all nodes, observers too. Different values are safe, but a short
+	// session may end while voters with a longer timeout replace their leader, or when the
+	// session's node loses its link to the leader. That applies to sessions shorter than eight of
+	// the voters' timeouts. With a single voter, one fsync of 0.7 s can end all sessions of one
+	// second.
 	ElectionTimeout time.Duration
-	// SessionTTL is how long the cluster keeps this node's ephemeral keys, locks and group memberships
-	// after its last sign of life. The time starts again when the Raft leader changes. 0 means ten
-	// election timeouts, by default [DefaultSessionTTL], 5 s. Other values are at least one second
-	// and eight election timeouts (by default [MinSessionTTL], 4 s), and at most [MaxSessionTTL].
+	// SessionTTL is how long the cluster keeps this node's ephemeral keys, locks and group
+	// memberships after the node's last sign of life. The time starts again when the Raft leader
+	// changes. 0 means ten election timeouts, by default [DefaultSessionTTL], 5 s. Other values are
+	// at least one second and eight election timeouts (by default [MinSessionTTL], 4 s), and at
+	// most [MaxSessionTTL].
 	SessionTTL time.Duration
 	// LongestSessionTTL limits how far this node stretches the TTL of its session. The node
 	// stretches the TTL while links or disks are slow, or while all processors are busy on this
-	// node or on a voter. It then keeps its locks, but a takeover after a silent failure takes
-	// longer. A crash is still detected at once.
+	// node or on a voter. The node then keeps its locks, but a takeover after a silent failure
+	// takes longer. A crash is still detected at once.
 	//
 	// 0 means [DefaultLongestSessionTTL], one minute, or no stretching if SessionTTL or ElectionTimeout
 	// is set. Other values are between the SessionTTL and [MaxSessionTTL].
@@ -269,31 +285,34 @@ type Config struct {
 	// its SessionTTL.
 	//
 	// By default, that session ends within milliseconds. The leader and a majority of the voters
-	// must see that the node's kernel has closed their idle connections with a FIN, and refuses new
-	// ones. All other failures take the SessionTTL, and so do crashes behind a proxy or on Windows;
-	// see [ConsensusStatus].UndetectableCrashes.
+	// must each see two things: the node's kernel has closed their idle connection to the node with
+	// a FIN, and it refuses new connections. All other failures take the SessionTTL, and so do
+	// crashes behind a proxy or on Windows; see [ConsensusStatus].UndetectableCrashes.
 	//
-	// Set it on all nodes if the network can send such a FIN on behalf of a live node, as a
-	// transparent proxy that keeps source ports does, or a firewall that forges FINs. Otherwise two
-	// nodes can hold a lock until the first holder's session ends. When the cluster reaches that
-	// holder again, it turns crash detection off automatically; see [Node.TrustRefusals].
+	// Set NoCrashDetection on all nodes if the network can send such a FIN on behalf of a live
+	// node, as a transparent proxy that keeps source ports does, or a firewall that forges FINs.
+	// Otherwise two nodes can hold a lock until the first holder's session ends. When the cluster
+	// reaches that holder again, the cluster turns crash detection off automatically; see
+	// [Node.TrustRefusals].
 	NoCrashDetection bool
 	// RefusalMeansCrash detects crashes without a FIN, as releases up to 0.7.0 did: it is enough that
 	// a connection ends and the next one is refused. That also works on Windows, and behind NAT that
 	// changes source ports. But if a firewall rejects with resets or a proxy dies, two nodes can hold
 	// a lock until the first holder's session ends.
 	//
-	// The voters' values apply, so set it on all nodes. It excludes NoCrashDetection.
+	// The voters' values apply, so set it on all nodes. It cannot be combined with
+	// NoCrashDetection.
 	RefusalMeansCrash bool
 	// ReplaceAfter is how long a voter may be silent, or fail to store entries, before the leader
 	// makes it a learner and promotes another learner. If there is no learner to promote, a cluster
 	// of five voters shrinks to three. 0 means [DefaultReplaceAfter], ten minutes, and a negative
-	// value means never. The leader's value applies, so set the same on all nodes.
+	// value means never. The leader's value applies, so set the same value on all nodes.
 	ReplaceAfter time.Duration
 	// BootstrapVoters lets a new cluster form although some of its listed voters will never start.
 	// It names the voters that must be present; empty means all voters. Name at least a majority of
-	// the voters, and use the same names on each. The other voters join if they start later. If
-	// they have already formed a cluster, this setting creates a second one.
+	// the voters, and use the same names on each of them. The other voters join if they start
+	// later. If those other voters have already formed a cluster, this setting creates a second
+	// cluster.
 	BootstrapVoters []string
 	// NoBootstrap forbids this node to form a cluster: without state, it waits until it finds a
 	// member. Set it on all nodes once the cluster exists. Otherwise a node with an empty disk and an
@@ -321,11 +340,11 @@ type Messages struct {
 	// Off leaves the peer's message port to the program, for sockets of its own. Message calls
 	// then fail with [ErrNoMessages].
 	Off bool
-	// Clients names the programs outside the cluster that may connect to the message port. Each has
-	// the keys that `kith keygen curve NAME` prints. Without a cluster key it has no effect: any
-	// program may connect.
+	// Clients names the programs outside the cluster that may connect to the message port. Each
+	// program uses the keys that `kith keygen curve NAME` prints. Without a cluster key, Clients
+	// has no effect: any program may connect.
 	Clients []string
-	// Engine creates the engine that carries the messages. Nil means the one of package
+	// Engine creates the engine that carries the messages. Nil means the engine of package
 	// transport/zmtp, which is written in Go. Set it to zmq.New of package transport/zmq to use
 	// libzmq instead. The wire format is the same.
 	Engine func(zmtp.Config) transport.Engine
@@ -367,17 +386,17 @@ const (
 	maxSessionGrace = 500 * time.Millisecond
 )
 
-// Network opens sockets. It must be safe for concurrent use, and what it returns must keep the
-// contracts of package net, including deadlines.
+// Network opens sockets. It must be safe for concurrent use, and the listeners and connections that
+// it returns must keep the contracts of package net, including deadlines.
 //
 // A node assumes that it has the IP addresses of the operating system. A virtual network can state
 // the node's address with one more method, Addr() netip.Addr, as a memnet.Host does.
 //
-// A wrapper around package net should return or wrap its errors. Crash detection needs three
-// things: the *net.OpError of a refused connection, io.EOF only after a FIN, and the true ports in
-// LocalAddr and RemoteAddr. Without them, the locks of a crashed node are released only after the
-// SessionTTL. Connections should also implement syscall.Conn; otherwise kith takes longer to
-// replace dead ones.
+// A wrapper around package net should return or wrap the errors of that package. Crash detection
+// needs three things: the *net.OpError of a refused connection, io.EOF only after a FIN, and the
+// true ports in LocalAddr and RemoteAddr. Without them, the locks of a crashed node are released
+// only after the SessionTTL. Connections should also implement syscall.Conn; otherwise kith takes
+// longer to replace dead connections.
 //
 // With syscall.Conn, and only on Linux, a node finds a host that has changed its address within a
 // second. Otherwise TCP's time-outs apply.

@@ -63,7 +63,7 @@ func (c Config) validate() error {
 	}
 	check("Advertise", c.checkAdvertise())
 	check("Expect", c.checkExpect())
-	if c.Expect > 0 || c.Observer { // no list or member has checked the name
+	if c.Expect > 0 || c.Observer { // no peers list or admitting member validates this name
 		check("Name", c.checkName())
 	}
 	_, err := endpoint.ParseBind(c.Bind)
@@ -176,7 +176,8 @@ func (c Config) checkExpect() error {
 	return err
 }
 
-// withDefaults returns a copy of c that shares nothing with the caller's.
+// withDefaults returns a copy of c with the defaults filled in. The copy shares no slices, maps or
+// peers list with the caller's Config.
 func (c Config) withDefaults() Config {
 	c.Peers, c.Tags = c.Peers.Clone(), maps.Clone(c.Tags)
 	m := &c.Messages
@@ -232,8 +233,9 @@ func (c Config) joinAddrs() []string {
 	return strings.FieldsFunc(c.Join, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// clusterSign describes a setting that shows that the node belongs to a cluster, with the name of
-// the field and of the flag of kith agent. It returns "" if there is no such setting.
+// clusterSign looks for a setting that shows that the node belongs to a cluster. It returns a
+// description that names the Config field and the matching flag of kith agent, or "" if there is no
+// such setting.
 func (c Config) clusterSign() string {
 	switch {
 	case c.Join != "":

@@ -29,7 +29,7 @@ type ConsensusStatus struct {
 	RaftID uint64 `json:"raft_id"`
 	// Members are the members of the Raft group, sorted by Raft ID.
 	Members []ConsensusMember `json:"members"`
-	// Observer reports whether this node is an observer. Its RaftID is 0.
+	// Observer reports whether this node is an observer. An observer's RaftID is 0.
 	Observer bool `json:"observer,omitempty"`
 	// Feeder is the name of the voter that sends this observer the log, "" while none does.
 	Feeder string `json:"feeder,omitempty"`
@@ -61,7 +61,7 @@ type ConsensusStatus struct {
 	Syncs uint64 `json:"syncs"`
 	// SyncTime is the total duration of those fsyncs.
 	SyncTime time.Duration `json:"-"`
-	// SlowSyncs is how many of them took more than 100 ms.
+	// SlowSyncs is how many of those fsyncs took more than 100 ms.
 	SlowSyncs uint64 `json:"-"`
 
 	// StateQuota is the limit of StateBytes; see [Limits].
@@ -73,11 +73,12 @@ type ConsensusStatus struct {
 	// 20 times per second, unless the node is stalled.
 	Ticked time.Time `json:"-"`
 	// Stalled is how long the Raft loop or the disk has made no progress, or 0 if that is less than
-	// three seconds. While it is not 0, State is "stalled", Leader is "", Problem names the cause,
-	// and the other fields may not have been updated since the stall began.
+	// three seconds. While Stalled is not 0, State is "stalled", Leader is "", and Problem names
+	// the cause. The other fields may still have their values from before the stall.
 	Stalled time.Duration `json:"stalled_ns,omitzero"`
 	// Behind is how long this node has known of committed entries that it has not applied, 0 if
-	// that is less than three seconds. Its local reads and watches are at least that old.
+	// that is less than three seconds. The data that the node's local reads and watches return is
+	// at least that old.
 	Behind time.Duration `json:"behind_ns,omitzero"`
 	// WriteWait is how long writes through this node have waited without any being committed,
 	// although there is a leader. It stays 0 until they have waited five seconds, or longer if the
@@ -94,9 +95,9 @@ type ConsensusStatus struct {
 	// for its locks.
 	StretchedTTL time.Duration `json:"stretched_ttl_ns,omitzero"`
 	// StretchedBy names the slow node that causes this node to stretch its session, and
-	// StretchCause describes why that node is slow. They are set even if this node has no session
-	// at the moment. Both are "" if there is no need to stretch, or if this node does not know the
-	// cause.
+	// StretchCause describes why that node is slow. Both fields are set even if this node has no
+	// session at the moment. Both are "" if there is no need to stretch, or if this node does not
+	// know the cause.
 	StretchedBy  string `json:"stretched_by,omitempty"`
 	StretchCause string `json:"stretch_cause,omitempty"`
 	// Queue describes the writes that wait on this node.
@@ -107,21 +108,21 @@ type ConsensusStatus struct {
 	// DiskFull reports whether the node waits for space on its disk, or for another resource that
 	// it needs to write its log.
 	DiskFull bool `json:"disk_full,omitempty"`
-	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs count in
-	// that time. It can step back after an outage.
+	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs are measured
+	// by that clock. The estimate can step back after an outage.
 	AgreedTime uint64 `json:"-"`
 	// Pending says what the leader waits for before it changes the members. Only the leader sets it.
 	Pending []string `json:"pending,omitempty"`
-	// RefusalsForged is set after a node was reported as crashed, because connections to it were
-	// refused, and turned out to be alive. From then on, sessions of crashed nodes end by timeout,
-	// until you call [Node.TrustRefusals].
+	// RefusalsForged is set after a false crash report: a node was reported as crashed because
+	// connections to it were refused, but the node turned out to be alive. From then on, sessions
+	// of crashed nodes end by timeout, until you call [Node.TrustRefusals].
 	RefusalsForged bool `json:"refusals_forged,omitempty"`
 	// UndetectableCrashes maps the names of nodes to the reason why the cluster might not detect
 	// their crash, such as a proxy. The locks of such a node may then stay held for the session's
 	// TTL. A voter reports on all nodes, and any other node only on itself.
 	UndetectableCrashes map[string]string `json:"undetectable_crashes,omitempty"`
-	// FeatureLevel is the cluster's feature level, 0 before there is a replica. Releases that do
-	// not support it cannot be members.
+	// FeatureLevel is the cluster's feature level, 0 before there is a replica. A node whose
+	// release does not support this level cannot be a member.
 	FeatureLevel uint64 `json:"feature_level,omitzero"`
 	// Problem says what keeps the node from working, "" if nothing does.
 	Problem string `json:"problem,omitempty"`
@@ -148,7 +149,7 @@ type ConsensusObserver struct {
 	Addr string `json:"addr"`
 	// MessagePort is where it receives messages, 0 if it does not.
 	MessagePort uint16 `json:"message_port,omitzero"`
-	// Incarnation identifies its start.
+	// Incarnation identifies this run of the observer, and changes with every start.
 	Incarnation kithtype.Incarnation `json:"incarnation"`
 }
 
@@ -168,9 +169,9 @@ type ConsensusMember struct {
 	// Learner reports whether the member has a full copy of the state and no vote.
 	Learner bool `json:"learner"`
 	// Connected reports whether this node has a connection to the member. Between voters, and
-	// between the leader and a learner, the member must also have been heard from recently. So it
-	// is false for a member that is paused or waits for its disk. Nodes that do not vote are never
-	// connected to each other.
+	// between the leader and a learner, the member must also have been heard from recently. So
+	// Connected is false for a member that is paused or waits for its disk. Nodes that do not vote
+	// are never connected to each other.
 	Connected bool `json:"connected"`
 	// FeatureLevel is the highest level that the member supports, 0 without a connection to it.
 	FeatureLevel uint64 `json:"feature_level,omitzero"`
@@ -182,8 +183,8 @@ type ConsensusMember struct {
 	// Active reports whether the member has answered recently. Only the leader sets it.
 	Active bool `json:"active,omitzero"`
 	// Verdict is the leader's assessment of the member: "works", "lags" (it stores entries seconds
-	// after the majority does), "stuck" (it answers, but stores nothing) or "silent". Only the
-	// leader sets it, since release 0.6.0.
+	// after the majority does), "stuck" (it answers, but stores nothing) or "silent". Only a leader
+	// with release 0.6.0 or later sets it.
 	Verdict string `json:"verdict,omitempty"`
 	// Cause says why the member is stuck, and what to check.
 	Cause string `json:"cause,omitempty"`
@@ -201,8 +202,8 @@ type ConsensusMember struct {
 	SnapshotTotal int64 `json:"snapshot_total,omitzero"`
 }
 
-// newConsensusStatus returns a copy of s that shares no memory with it. The structs of this package
-// repeat those of kithtype because go doc does not show the fields behind an alias.
+// newConsensusStatus returns a deep copy of s. This package repeats the structs of kithtype instead
+// of using aliases, because go doc does not show the fields behind an alias.
 func newConsensusStatus(s *kithtype.ConsensusStatus) *ConsensusStatus {
 	var members []ConsensusMember
 	for _, m := range s.Members {

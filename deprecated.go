@@ -40,7 +40,7 @@ func (c Config) checkFounders() error {
 	return nil
 }
 
-// resolveDeprecated copies the deprecated fields of c to those that replace them.
+// resolveDeprecated copies the deprecated fields of c to the fields that replace them.
 func (c *Config) resolveDeprecated() {
 	if len(c.BootstrapVoters) == 0 {
 		c.BootstrapVoters = slices.Clone(c.Founders)
@@ -76,7 +76,8 @@ func (n *Node) Broadcast(name string, payload []byte) error {
 }
 
 // Broadcasts streams the broadcasts with this name that arrive during the iteration. It ends when
-// ctx ends, with membership.ErrLagged if the reader is more than 256 behind, or with [ErrClosed].
+// ctx ends, with membership.ErrLagged if the reader is more than 256 broadcasts behind, or with
+// [ErrClosed].
 //
 // Deprecated: Use [Node.Subscribe].
 func (n *Node) Broadcasts(ctx context.Context, name string) iter.Seq2[membership.Broadcast, error] {
@@ -85,16 +86,16 @@ func (n *Node) Broadcasts(ctx context.Context, name string) iter.Seq2[membership
 
 // Query asks all members that are alive, including this node, and streams their answers. The stream
 // ends without an error when all members have answered or declined, or when ctx ends. If ctx has no
-// deadline, it ends after five seconds at the latest. If the query cannot be sent, the last element
-// is one of the errors of [Node.Broadcast].
+// deadline, the stream ends after five seconds at the latest. If the query cannot be sent, the last
+// element is one of the errors of [Node.Broadcast].
 //
 // Deprecated: Use [Node.RequestAll].
 func (n *Node) Query(ctx context.Context, name string, payload []byte) iter.Seq2[membership.Response, error] {
 	return n.broadcasts.Query(ctx, n.messages.Messenger, name, payload)
 }
 
-// HandleQuery answers the queries with this name with fn; nil removes the handler. At most 16
-// queries run at once.
+// HandleQuery makes fn the handler for queries with this name; a nil fn removes the handler. At
+// most 16 queries run at once.
 //
 // Deprecated: Use [Node.Handle].
 func (n *Node) HandleQuery(name string, fn membership.QueryHandler) {
@@ -136,7 +137,7 @@ func (n QueueName) encode() *statepb.QueueName {
 // Deprecated: Use lock.Explanation or group.Explanation.
 type Queue struct {
 	QueueName
-	Limit    int         // the number of holders; 0 if all slots hold, or if the queue is empty
+	Limit    int         // the number of holders; 0 if every slot is a holder, or if the queue is empty
 	Revision kv.Revision // of the last change of anything with this name; see kv.Store.WaitChange
 	// Places are the slots, in order.
 	Places []QueuePlace
@@ -199,7 +200,8 @@ func (c *Client) readQueue(name QueueName) (q Queue, changed uint64, err error) 
 }
 
 // Follow returns a lock or a group as Look does, and again after each change. Slow readers may miss
-// states, but not the last one. It ends when ctx ends, or with an error when the client does.
+// states, but not the last one. The stream ends when ctx ends, or with an error when the client
+// ends.
 //
 // Deprecated: Use the Watch of [Client.Group], or [kv.Store.WaitChange] with the name of a lock.
 func (c *Client) Follow(ctx context.Context, name QueueName) iter.Seq2[Queue, error] {
@@ -289,8 +291,8 @@ func (c *Client) Enter(ctx context.Context, r EnterRequest) (Entered, error) {
 	return e, outcome.AtLeast(outcome.With(op, name, err, Done), Done)
 }
 
-// Leave gives up the slot with this token if it belongs to this session. It blocks until that is
-// committed, or until ctx or the node ends.
+// Leave gives up the slot with this token, if the slot belongs to the given session. It blocks
+// until the change is committed, or until ctx or the node ends.
 //
 // Deprecated: Use lock.Held.Release or group.Member.Leave.
 func (c *Client) Leave(ctx context.Context, name QueueName, session, token uint64) (kv.Revision, error) {

@@ -41,7 +41,7 @@
 //   - Join is the address of a member, for a node without that file.
 //   - Key is the cluster key, which nodes beyond loopback need.
 //   - Dir is the directory for this node's state.
-//   - Logger receives its log.
+//   - Logger receives the node's log.
 //
 // Most programs need only these calls:
 //
@@ -71,21 +71,21 @@
 // # Three sources of truth
 //
 // The peers file defines which nodes should exist: [Node.Peers] and [Node.WatchPeers]. The node
-// follows the file while it runs, however it is replaced, and applies edits to the whole cluster.
-// An invalid file is reported and changes nothing.
+// follows the file while it runs, no matter how the file is replaced, and applies edits to the
+// whole cluster. An invalid file is reported and changes nothing.
 //
 // Gossip detects which nodes are alive: [Node.Members] and [Node.WatchMembers]. Each node has its
 // own view, which may be a few seconds old; see package membership.
 //
-// Consensus decides everything that must be the same for all: keys ([Node.KV]), events
+// Consensus decides everything that must be the same on all nodes: keys ([Node.KV]), events
 // ([Node.Event]), locks ([Node.Lock]) and ordered groups with a leader ([Node.Group]). An
 // acknowledged write is on the disks of a majority and survives crashes. Locks and leadership come
-// with a context that ends before anyone else can have them, and with a fencing token. See packages
-// kv, lock and group.
+// with a context that ends before another holder can take over, and with a fencing token. See
+// packages kv, lock and group.
 //
-// The error of such a call says whether it took effect: [OutcomeOf] returns [NotDone], [Done] or
-// [Unknown]. Without a majority, calls block until their contexts end ([ErrNoQuorum]), so give them
-// deadlines.
+// The error of a call that needs consensus says whether the call took effect: [OutcomeOf] returns
+// [NotDone], [Done] or [Unknown]. Without a majority, calls block until their contexts end
+// ([ErrNoQuorum]), so give them deadlines.
 //
 // # Shards
 //
@@ -111,8 +111,8 @@
 // new machine can also join with Config.Join, without a peers file.
 //
 // Voters and learners keep their state in Config.Dir. If the directory is damaged or lost, the node
-// becomes a new member as soon as the others have admitted it, for which they need a majority.
-// Until then its calls fail with [ErrStateLost].
+// becomes a new member as soon as the other members have admitted it. They need a majority to do
+// so. Until then the node's calls fail with [ErrStateLost].
 //
 // An observer (Config.Observer) has the same API, but needs no disk, no stable name and no entry in
 // the peers file. Use observers for replicas that an autoscaler starts and kills.
@@ -120,8 +120,9 @@
 // # Operating a cluster
 //
 // The HTTP API lets the command kith (status, doctor, backup) and a browser reach the node, and
-// serves health checks and metrics. Package replica starts it for you; after [Start], it takes one
-// more call. See package httpapi, and package client for Go programs that are not nodes.
+// serves health checks and metrics. Package replica starts the API for you. If you call [Start]
+// yourself, start the API with the call below. See package httpapi, and package client for Go
+// programs that are not nodes.
 //
 //	api, err := httpapi.Start(ctx, node, httpapi.Config{})
 //	if err != nil {
@@ -129,9 +130,9 @@
 //	}
 //	defer api.Close()
 //
-// Nodes that listen beyond loopback need a cluster key, the same on all: run "kith keygen --output
-// key" beside the peers file and copy the file to every node. It encrypts and authenticates
-// everything between nodes.
+// Nodes that listen beyond loopback need a cluster key, the same on all nodes: run "kith keygen
+// --output key" beside the peers file and copy the file to every node. The key encrypts and
+// authenticates all traffic between nodes.
 //
 // # Iterators
 //
@@ -141,9 +142,9 @@
 //
 // # The process and its environment
 //
-// A process can run several nodes, also of different clusters; package kithtest does that for
-// tests. They share only the process's watcher for changes of files, and slog.Default if they have
-// no Config.Logger. This package handles no signals, unlike package replica, and never exits the
+// A process can run several nodes, even nodes of different clusters; package kithtest does that for
+// tests. The nodes share only the process's file watcher, and slog.Default if they have no
+// Config.Logger. This package handles no signals, unlike package replica, and never exits the
 // process.
 //
 // A node reads these environment variables. Fields of [Config] take precedence.

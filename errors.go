@@ -17,25 +17,26 @@ import (
 // Errors of [Start].
 var (
 	// ErrNoPeers is returned if there is no peers list although the configuration asks for a
-	// cluster. The error's text names the setting that asks for one; see Config.Standalone.
+	// cluster. The error's text names the setting that asks for a cluster; see Config.Standalone.
 	ErrNoPeers = locate.ErrNoPeers
-	// ErrNoMatchingPeer is returned if no peer of the list matches this node, or several do. Set
-	// Config.Name.
+	// ErrNoMatchingPeer is returned if no peer of the list matches this node, or if several peers
+	// match. Set Config.Name.
 	ErrNoMatchingPeer = locate.ErrNoMatchingPeer
 	// ErrNoKey is returned if the node would listen beyond loopback without a cluster key.
 	ErrNoKey = endpoint.ErrNoKey
-	// ErrKeyMalformed is returned if the text of the cluster key is not one that [NewKey] makes.
+	// ErrKeyMalformed is returned if the text of the cluster key does not have the format that
+	// [NewKey] produces.
 	ErrKeyMalformed = clusterkey.ErrMalformed
 	// ErrKeyExposed is returned if other users can read the key file.
 	ErrKeyExposed = secret.ErrExposed
 	// ErrInUse is returned if another process has the node's state directory or one of its ports.
-	// That may be the node's predecessor, which is still leaving: call Start again after a pause.
-	// httpapi.Start returns it for its ports, too.
+	// That process may be the node's predecessor, which is still leaving: call Start again after a
+	// pause. httpapi.Start also returns ErrInUse if one of the API's ports is taken.
 	ErrInUse = retry.ErrInUse
 	// ErrNameTaken is returned if another live node had this node's name first. It wraps a
 	// *membership.NameTakenError with both addresses. If the conflict is found after Start, the
-	// node ends with this error; see [Node.Context]. The error's text says if the other node has a
-	// copy of this node's state directory.
+	// node ends with this error; see [Node.Context]. The error's text also says whether the other
+	// node has a copy of this node's state directory.
 	ErrNameTaken = membership.ErrNameTaken
 )
 
@@ -62,8 +63,8 @@ var (
 	// another node has a copy of the directory. The node takes no part in consensus until the other
 	// members have admitted it as a new member. They need a majority to do so.
 	ErrStateLost = outcome.ErrStateLost
-	// ErrRemoved is returned if this node was removed from the cluster. It returns as a new member
-	// when it is added to the peers file of any member.
+	// ErrRemoved is returned if this node was removed from the cluster. The node rejoins as a new
+	// member when it is added to the peers file of any member.
 	ErrRemoved = outcome.ErrRemoved
 	// ErrOverloaded is returned if too many calls are in progress on this node. Nothing was
 	// changed.
@@ -77,7 +78,7 @@ var (
 type Outcome = kithtype.Outcome
 
 const (
-	// NotDone means that the call changed nothing, and will not.
+	// NotDone means that the call has changed nothing, and will not take effect later.
 	NotDone = kithtype.NotDone
 	// Unknown means that the call may have taken effect, or may still do so.
 	Unknown = kithtype.Unknown

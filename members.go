@@ -12,9 +12,9 @@ import (
 
 // Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
 // caller owns the slice. Nodes that have failed or left stay for up to six hours, so check their
-// Status. Observers are included only while they run. A new one appears within seconds, also if
-// hundreds start at once. Members omits a peer that this node has not heard of since its start;
-// [Node.Peers] has the nodes that should exist.
+// Status. Observers are included only while they run. A new observer appears within seconds, even
+// if hundreds start at once. Members omits a peer that this node has not heard of during its
+// current run; [Node.Peers] has the nodes that should exist.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows: first the current members, without changes, then a view
@@ -28,7 +28,7 @@ func (n *Node) WatchMembers(ctx context.Context) iter.Seq2[membership.View, erro
 
 // WatchTags is like [Node.WatchMembers], but also reports a member as [membership.Updated] when
 // [Node.SetTags] has changed its tags. If tags change in quick succession, it may report only the
-// last ones.
+// latest tags.
 func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] {
 	return translateViews(n.gossip.WatchTags(ctx))
 }
@@ -38,10 +38,10 @@ func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] 
 // on this node, and on other nodes when gossip has reached them. The node announces its latest tags
 // at most once a second. Every change is sent to all nodes, so put larger data into ephemeral keys.
 //
-// The tag "zone" keeps its value from Config.Tags, even if tags omits it; a different value is an
-// error. Tags larger than [membership.MaxTags] fail with [membership.ErrTooLarge], and a long
-// Config.Zone lowers that limit slightly. The only other error is [ErrClosed]. After an error the
-// tags are unchanged.
+// The tag "zone" keeps its value from Config.Tags, even if tags omits it; a different value for
+// "zone" is an error. Tags larger than [membership.MaxTags] fail with [membership.ErrTooLarge], and
+// a long Config.Zone lowers that limit slightly. The only other error is [ErrClosed]. After an
+// error the tags are unchanged.
 func (n *Node) SetTags(tags map[string]string) error {
 	return outcome.With("set tags", "", translateClosed(n.gossip.SetTags(tags)), NotDone)
 }

@@ -22,10 +22,11 @@ func (n *Node) Request(ctx context.Context, peer, subject string, body []byte, o
 	return n.messages.Request(ctx, peer, subject, body, opts...)
 }
 
-// Call sends a request to a node that handles the subject and returns the reply, for functions that
-// run on several nodes. It blocks until the reply arrives or ctx ends. By default the handler runs
-// at most once; see [transport.Messenger.Call] for the choice of the node, [transport.Idempotent]
-// and [transport.LeaderOf]. If no node handles the subject, it fails with [transport.ErrNoHandler].
+// Call sends a request to a node that handles the subject and returns the reply. Use it for
+// subjects that several nodes handle. It blocks until the reply arrives or ctx ends. By default the
+// handler runs at most once; see [transport.Messenger.Call] for the choice of the node,
+// [transport.Idempotent] and [transport.LeaderOf]. If no node handles the subject, Call fails with
+// [transport.ErrNoHandler].
 func (n *Node) Call(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return n.messages.Call(ctx, subject, body, opts...)
 }
@@ -48,8 +49,8 @@ func (n *Node) RequestAll(ctx context.Context, subject string, body []byte, opts
 }
 
 // Send sends a message to a peer's handler without waiting for a reply. It blocks until there is a
-// connection or ctx ends. Nil means that a live connection has accepted the message, not that it
-// has arrived; after an error nothing was sent. See [transport.Messenger.Send].
+// connection or ctx ends. A nil error means that a live connection has accepted the message, not
+// that the message has arrived; after an error nothing was sent. See [transport.Messenger.Send].
 //
 // A peer that is leaving still handles messages until [Node.Members] shows that it has left. From
 // then on, Send treats it as down.
@@ -61,7 +62,7 @@ func (n *Node) Send(ctx context.Context, peer, subject string, body []byte, opts
 }
 
 // Handle registers fn for the requests and messages of a subject. fn runs on goroutines of the
-// node, several at once up to [transport.Concurrency]. Close waits for it, so it must not close the
+// node, several at once up to [transport.Concurrency]. Close waits for fn, so fn must not close the
 // node. Errors: transport.ErrSubject, transport.ErrHandled, [ErrClosed] and [ErrNoMessages].
 func (n *Node) Handle(subject string, fn transport.Handler, opts ...transport.HandleOption) error {
 	return n.messages.Handle(subject, fn, opts...)
@@ -74,7 +75,7 @@ func (n *Node) HandleStream(subject string, fn transport.StreamHandler, opts ...
 
 // Unhandle removes the handler of a subject. Calls in progress continue. It does not block.
 //
-// Do not call it before [Node.Leave]: messages from Send would still arrive, and be lost.
+// Do not call Unhandle before [Node.Leave]: messages from Send would still arrive, and be lost.
 func (n *Node) Unhandle(subject string) { n.messages.Unhandle(subject) }
 
 // OpenStream opens a stream to a peer's handler: bytes in both directions, in order, with
@@ -103,16 +104,17 @@ func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...t
 // restart. [transport.Subscription.Ready] waits until the connected peers know of it. Close the
 // subscription when it is no longer needed.
 //
-// A [transport.LagError] reports lost publications. It arrives once this node reaches the publisher
-// or shares a hub with it, so it can be missing if the publisher ends while it is cut off.
+// A [transport.LagError] reports lost publications. The error arrives only once this node reaches
+// the publisher, or both are connected to the same hub. So a loss can go unreported if the
+// publisher ends while it is cut off from this node.
 func (n *Node) Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error) {
 	return n.messages.Subscribe(prefix, opts...)
 }
 
 // Peer returns a handle for the peer with this name. It returns the same handle each time. The
 // handle stays valid for the life of this node, even before the peer is listed and while the peer
-// is down, restarts or moves. Its calls wait for a connection until their contexts end; with
-// [transport.FailFast] they do not wait. If Config.Messages.Off is set, they fail with
+// is down, restarts or moves. Calls through the handle wait for a connection until their contexts
+// end; with [transport.FailFast] they do not wait. If Config.Messages.Off is set, they fail with
 // [ErrNoMessages].
 func (n *Node) Peer(name string) *transport.Peer { return n.messages.Peer(name) }
 

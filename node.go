@@ -42,7 +42,8 @@ import (
 const Version = "0.12.0-dev"
 
 // Node is this process's part of the cluster. Use [Start] to create one. Its methods are safe for
-// concurrent use, and only [Node.Close] and those that take a context block.
+// concurrent use, and the only methods that block are [Node.Close] and those with a context
+// argument.
 type Node struct {
 	cfg  Config
 	host host.Host
@@ -54,7 +55,7 @@ type Node struct {
 	// cfg.Network directly, because they must notice slow lookups.
 	network *link.Resolving
 
-	duties *duty.Host // for packages forward, cron and replica, which find it in ctx
+	duties *duty.Host // for packages forward, cron and replica, which get it from Node.Context
 
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip
@@ -80,13 +81,13 @@ type Node struct {
 	shards     *shardManager
 	backups    *autobackup.Scheduler
 	timeline   *timeline.Log
-	started    chan struct{} // closed when all of these are set
+	started    chan struct{} // closed when all fields of this group are set
 
 	ctx     context.Context // ends when the node has ended; the cause is the reason
 	cancel  context.CancelCauseFunc
 	running context.Context // ends when the node begins to close
 	stop    context.CancelFunc
-	wg      sync.WaitGroup // goroutines of the node; they end with running
+	wg      sync.WaitGroup // goroutines of the node; they end when the context running ends
 
 	health     doctor.Monitor
 	stragglers *straggler.Tracker
@@ -148,17 +149,18 @@ func (n *Node) Services() *service.Registry { return n.services.Registry }
 // positions in groups. If the node has no session, Session opens one, and blocks until a majority
 // has agreed or ctx ends. ctx bounds only the call.
 //
-// The returned context ends when the session may have ended, also on a node that is cut off. The
-// cluster then deletes the session's ephemeral keys. The cause is [ErrSessionEnded], or the reason
-// why the node has stopped taking part, such as [ErrClosed].
+// The returned context ends as soon as the session may have ended, even on a node that is cut off.
+// The cluster then deletes the session's ephemeral keys. The cause is [ErrSessionEnded], or the
+// reason why the node has stopped taking part, such as [ErrClosed].
 //
 // To notice every loss of your ephemeral keys, call Session first, then write the keys, and start
 // over when the context ends. A call after the write could return a later session, which does not
 // own the keys. Give each node its own keys: writing a key that belongs to another node's session
-// moves it to this node's session.
+// moves the key to this node's session.
 //
-// It fails as [Node.Ready] does, with [ErrOverloaded], or with [ErrSessionEnded] if the new session
-// has ended already. Once [Node.Leave] has ended the session, the error is [ErrClosed].
+// Session returns the errors of [Node.Ready], and [ErrOverloaded]. It returns [ErrSessionEnded] if
+// the new session has ended already. Once [Node.Leave] has ended the session, the error is
+// [ErrClosed].
 func (n *Node) Session(ctx context.Context) (context.Context, error) {
 	session, err := n.queues.Session(ctx)
 	if err != nil {
@@ -167,10 +169,10 @@ func (n *Node) Session(ctx context.Context) (context.Context, error) {
 	return session.Context, nil
 }
 
-// Ready blocks until the cluster exists, has a leader, and this node has applied all writes that
-// were acknowledged before the call. If this node is to become a voter, Ready also waits until it
-// has been promoted. So in a rolling restart, you may stop the next node once Ready has returned
-// nil.
+// Ready blocks until the cluster exists and has a leader, and until this node has applied all
+// writes that were acknowledged before the call. If this node is to become a voter, Ready also
+// waits until the node has been promoted. So in a rolling restart, you may stop the next node once
+// Ready has returned nil.
 //
 // Ready returns [ErrStateLost] or [ErrRemoved] without waiting, and [ErrClosed] when the node
 // closes. If ctx ends first, it returns [ErrNotMember], [ErrNoQuorum] with the names of the missing

@@ -12,12 +12,12 @@ import (
 
 // Backup writes a copy of the whole replicated state to w: everything that was acknowledged before
 // the call, as of one revision. The cluster keeps accepting writes, and this node needs extra
-// memory for those changes until Backup returns. The copy ends with a checksum, and contains no
-// deleted or overwritten values. `kith restore` starts a new cluster from it.
+// memory for the changes that they make, until Backup returns. The copy ends with a checksum, and
+// contains no deleted or overwritten values. `kith restore` starts a new cluster from it.
 //
 // Backup blocks until w has accepted everything; the end of ctx stops it between two writes to w.
-// After an error w has an incomplete copy, or nothing. It returns the errors of [Node.Ready] and of
-// w, and the cause of ctx.
+// After an error, w has an incomplete copy, or nothing. Backup returns the errors of [Node.Ready]
+// and of w, and the cause of ctx.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	return outcome.With("back up", "", n.backup(ctx, w), NotDone)
 }
@@ -32,9 +32,9 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 
 // TransferLeader makes the voter with this name the leader of the cluster, or any voter other than
 // the current leader if name is "". It blocks until that voter leads or ctx ends. Writes in
-// progress wait a moment, or about a second if that voter is silent; none fails.
+// progress wait a moment, or about a second if that voter is silent; no write fails.
 //
-// Errors: [kv.ErrInvalid] if there is no such voter, transport.ErrUnreachable if it does not
+// Errors: [kv.ErrInvalid] if there is no such voter, transport.ErrUnreachable if the voter does not
 // answer, the errors of [Node.Ready], and the cause of ctx.
 func (n *Node) TransferLeader(ctx context.Context, name string) error {
 	replica, err := n.raft.Replica(ctx)
@@ -57,7 +57,7 @@ func (n *Node) TransferLeader(ctx context.Context, name string) error {
 type Limits struct {
 	// StateBytes is the quota of all keys and values; each key counts 160 bytes extra. The default
 	// is 1 GiB. Locks, groups, sessions and events have a separate quota of an eighth of
-	// StateBytes, so they keep working when the keys have filled theirs. Every node keeps all of
+	// StateBytes, so they keep working when the quota of the keys is full. Every node keeps all of
 	// this in memory.
 	StateBytes uint64 `json:"state_bytes"`
 	// KeyBytes bounds the name of a key. The default is 1 KiB, the maximum 16 KiB.

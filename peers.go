@@ -15,8 +15,9 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// contacts returns the control addresses of all possible members, by name. They come from the last
-// agreed list, which may be from an earlier run, and from the nodes that gossip considers alive.
+// contacts returns the control addresses of all possible members, by name. The addresses come from
+// the last list that the cluster has agreed on, which may be from an earlier run of this node, and
+// from the nodes that gossip considers alive.
 func (n *Node) contacts() map[string]string {
 	all := make(map[string]string)
 	for _, p := range n.edits.LastAgreed().Sorted() {
@@ -31,9 +32,10 @@ func (n *Node) contacts() map[string]string {
 	return all
 }
 
-// memberPeers returns the peers with which a new list from the server must overlap. Normally these
-// are the members of the cluster. Until this node knows the members, it returns the current list,
-// or nil if that list does not contain this node.
+// memberPeers returns the peers with which a new list from the list server must overlap; see
+// [peers.Peers.CheckOverlap]. Normally these are the members of the cluster. Until this node knows
+// the members, memberPeers returns the current list, or nil if that list does not contain this
+// node.
 func (n *Node) memberPeers(current *peers.Peers) *peers.Peers {
 	select {
 	case <-n.started:
@@ -87,7 +89,8 @@ func (n *Node) newFileSearch(d locate.Decision) *locate.FileSearch {
 	}
 }
 
-// mayBeListedNow reports whether a list may have this node, with the machine's present addresses.
+// mayBeListedNow reports whether list might contain this node, judging by the addresses that the
+// machine has now.
 func (n *Node) mayBeListedNow(list *peers.Peers) bool {
 	id := n.identity()
 	id.Addresses = n.host.PresentAddresses(n.cfg.Network)
@@ -134,8 +137,8 @@ func (n *Node) apply(list *peers.Peers) error {
 //   - Another node has changed the same entry in the meantime.
 //   - The list contains too few of the current members, and so seems to belong to another cluster;
 //     see [peers.Peers.CheckOverlap].
-//   - The list removes most of the voters. It applies once those voters have stopped, or have been
-//     given such a list too. [Node.EditPeers] does not wait for that.
+//   - The list removes most of the voters. The edit applies once those voters have stopped, or have
+//     been given a list with the same removal. [Node.EditPeers] does not wait for that.
 //
 // On an observer, SetPeers changes nothing: an observer uses its own list only to find members.
 //
@@ -158,17 +161,17 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 	return n.edits.Edit(list.Clone())
 }
 
-// EditPeers changes the peers list of the whole cluster, on any node. It calls edit with a copy of
-// the agreed list, and calls it again if another edit is committed first. It blocks until a
-// majority of the voters has agreed on the result, or ctx ends. edit must not call methods of this
-// node.
+// EditPeers changes the peers list of the whole cluster. You can call it on any node. It calls edit
+// with a copy of the list in the replicated state, and calls edit again if another change of the
+// list is committed first. EditPeers blocks until a majority of the voters has agreed on the
+// result, or ctx ends. edit must not call methods of this node.
 //
 // If the list comes from a server, make the same change there. Otherwise the cluster reverts to the
 // server's list after about two minutes, except that it keeps added peers while they run.
 //
-// After these errors the list is unchanged: the error of edit, a *peers.InvalidError with all faults
-// of its result, and the errors of [Node.Ready]. An error whose outcome is [Unknown] means that the
-// edit may still take effect.
+// After these errors the list is unchanged: the error of edit, a *peers.InvalidError with all
+// faults of the edited list, and the errors of [Node.Ready]. An error whose outcome is [Unknown]
+// means that the edit may still take effect.
 func (n *Node) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
 	_, err := n.raft.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
 		list := agreed.Clone()
@@ -203,9 +206,9 @@ func (n *Node) PeersLists() (own, agreed, current *peers.Peers) {
 }
 
 // WatchPeers streams the peers list: first the current one, in a Change without Previous, then each
-// change. Slow readers get several changes as one. If newer content of the source is invalid, the
-// stream yields the reason as an error beside the current list, and continues. It ends
-// when ctx ends, or with [ErrClosed] when the node has ended.
+// change. Slow readers get several changes as one. If the peers file or the server has a new list
+// that is invalid, the stream yields the current list together with an error that gives the reason,
+// and continues. The stream ends when ctx ends, or with [ErrClosed] when the node has ended.
 func (n *Node) WatchPeers(ctx context.Context) iter.Seq2[peers.Change, error] {
 	return n.list.Watch(ctx)
 }

@@ -23,18 +23,21 @@ import (
 // [group.Name].
 //
 // Nodes do not renew the session automatically: call [Client.Renew] on any handle. A handle also
-// renews it once, for its first lock, member or worker. The contexts of locks, members and workers
-// end before the session can time out, with [ErrSessionEnded] as the cause. They also end if this
-// node is cut off, even if the program keeps the session alive through another node. In that case
-// the slots stay in their queues until they are released.
+// renews the session once, when it gets its first lock, member or worker. The contexts of locks,
+// members and workers end before the session can time out, with [ErrSessionEnded] as the cause.
+// They also end if this node is cut off, even if the program keeps the session alive through
+// another node. In that case the locks and group positions stay in the cluster until they are
+// released.
 //
-// After a move to another node, call [Client.Close] on the old handle. Do not call Release there:
-// it would release a named lock for all handles, and the other handles would keep working until
-// their nodes learn of the release, or until their deadlines. If a call of Acquire or Lead is still
-// running on the old handle, it keeps the slot until its context ends.
+// After a move to another node, call [Client.Close] on the old handle. Do not call Release through
+// the old handle: that would release a named lock for all handles, and the other handles would keep
+// working until their nodes learn of the release, or until their deadlines. If a call of Acquire or
+// Lead is still running on the old handle, that call keeps its lock or position until the call's
+// context ends.
 //
-// A program in another process must compute its own deadline. Start at the time at which it sent
-// the last successful renewal, add 99 % of the TTL, and subtract the time that it needs to stop.
+// A program in another process must compute its own deadline. Start at the time at which the
+// program sent the last successful renewal, add 99 % of the TTL, and subtract the time that the
+// program needs to stop.
 type Client struct {
 	id      string
 	ttl     time.Duration
@@ -45,20 +48,22 @@ type Client struct {
 }
 
 // Client returns the client with this ID. It does not block; call [Client.Close] when you no longer
-// need it. The first call that needs a session opens one that lasts ttl after each renewal. If ttl
-// is 0, the client uses only a session that is already open. If id is empty, it has no session.
+// need the client. The first call that needs a session opens one that lasts ttl after each renewal.
+// If ttl is 0, the client uses only a session that is already open. If id is empty, the client has
+// no session.
 func (n *Node) Client(id string, ttl time.Duration) *Client {
 	return n.newClient(n.raft, id, max(ttl, 0))
 }
 
 // ClientInSession is like [Node.Client], but binds the client to one session, whose ID
-// [Client.Renew] has returned. It never opens a session. Once that session has ended, every call
-// that would change something fails with [ErrSessionEnded] and the outcome [NotDone]. Reads still
-// work.
+// [Client.Renew] has returned. Such a client never opens a session. Once that session has ended,
+// every call that would change something fails with [ErrSessionEnded] and the outcome [NotDone].
+// Reads still work.
 //
 // For keys and for the client's own locks and members, the session is checked atomically with the
 // change. For events, revocations, and transactions with the maximum number of operations (see
-// [Limits]), the session is checked first, and may end before the change is committed.
+// [Limits]), the session is checked first, and might end between that check and the commit of the
+// change.
 func (n *Node) ClientInSession(id string, session uint64) *Client {
 	return n.newClient(remote.Bind(n.raft, id, session), id, 0)
 }
@@ -95,12 +100,12 @@ func (c *Client) Context() context.Context { return c.remote.Queues().Replica().
 
 // Close ends the contexts of this handle's locks, members and shards, and waits for the handle's
 // background work. If the cluster does not answer, it waits at most half a second. The session and
-// all that it holds stay in the cluster; see [Client.End].
+// everything that belongs to it stay in the cluster; see [Client.End].
 func (c *Client) Close() { c.remote.Close() }
 
-// Session returns the ID and the TTL of the client's session, or [ErrSessionEnded] if it has none.
-// It never opens a session. If this node's copy of the state has no session of the client, Session
-// asks the cluster, and blocks as [kv.Store.Get] does.
+// Session returns the ID and the TTL of the client's session, or [ErrSessionEnded] if the client
+// has no session. It never opens a session. If this node's copy of the state has no session of the
+// client, Session asks the cluster, and blocks as [kv.Store.Get] does.
 func (c *Client) Session(ctx context.Context) (id uint64, ttl time.Duration, err error) {
 	const op = "find session"
 	if c.id == "" {
@@ -125,14 +130,14 @@ func (c *Client) Renew(ctx context.Context) (id uint64, ttl time.Duration, err e
 	return s.ID, s.TTL, nil
 }
 
-// End ends the contexts of all handles of the session, and then the session with all that belongs
-// to it. It blocks until that is committed, or until ctx or the node ends. The error is
-// [ErrSessionEnded] if there is no session.
+// End ends the contexts of all handles of the session, and then ends the session, which releases
+// everything that belongs to it. End blocks until the change is committed, or until ctx or the node
+// ends. The error is [ErrSessionEnded] if there is no session.
 //
-// Each open handle that has ever held something must first confirm that it has stopped. A handle
-// cannot do so if its node is cut off, or has ended without Leave or Retire. End then waits until
-// the session times out. If ctx ends during that wait, the session can no longer be renewed, and
-// still times out.
+// Before the session ends, each open handle that has ever held a lock, a group position or a shard
+// must confirm that it has stopped. A handle cannot do so if its node is cut off, or has ended
+// without Leave or Retire. End then waits until the session times out. If ctx ends during that
+// wait, the session still times out, because it can no longer be renewed.
 func (c *Client) End(ctx context.Context) error {
 	const op = "end session"
 	if c.id == "" {

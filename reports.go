@@ -2,16 +2,16 @@ package kith
 
 import "log/slog"
 
-// Logger returns Config.Logger, or its default. Calls go straight to its handler, not through the
-// node's queue.
+// Logger returns Config.Logger, or its default. Records that you log with it go straight to its
+// handler, not through the node's log queue.
 func (n *Node) Logger() *slog.Logger { return n.cfg.Logger }
 
 // DroppedLogRecords returns how many log records this node has dropped since its start, because
 // Config.Logger was blocked or too slow.
 func (n *Node) DroppedLogRecords() uint64 { return n.logs.Dropped() }
 
-// KeyFingerprint returns a text that identifies the node's cluster key without revealing it, or ""
-// if it has no key.
+// KeyFingerprint returns a text that identifies the node's cluster key without revealing the key,
+// or "" if the node has no key.
 func (n *Node) KeyFingerprint() string {
 	if n.endpoint.Key.IsZero() {
 		return ""

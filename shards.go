@@ -20,22 +20,24 @@ func (n *Node) Shards(name string, count int, options ...shard.Option) *shard.Se
 }
 
 // Shards is [Node.Shards] for the client: its workers and their shards belong to its session, and
-// calls reach them through this node. Each call of Run is a separate worker, through any handle. Run
-// returns [ErrSessionEnded] when the session has ended. After [Client.Close] it returns [ErrClosed],
-// and the shards that it had not drained stay owned until the session ends.
+// calls reach the workers through this node. Each call of Run is a separate worker, whichever of
+// the client's handles it uses. Run returns [ErrSessionEnded] when the session has ended. After
+// [Client.Close] Run returns [ErrClosed], and the shards that the worker had not drained stay owned
+// until the session ends.
 func (c *Client) Shards(name string, count int, options ...shard.Option) *shard.Set {
 	return c.shards.ClientSet(c.remote.Queues(), name, count, options...)
 }
 
 // FindShards returns the set with this name and the count that its workers use, for callers that do
-// not know the count. If this node's copy of the state has no such set, it blocks until a majority
-// has confirmed that, or until ctx or the node ends; the error is [shard.ErrNoWorkers] then.
+// not know the count. If this node's copy of the state has no such set, FindShards asks the
+// cluster, and blocks until a majority has answered, or until ctx or the node ends. If the set does
+// not exist, the error is [shard.ErrNoWorkers].
 func (n *Node) FindShards(ctx context.Context, name string) (*shard.Set, error) {
 	return n.shards.Find(ctx, name)
 }
 
-// ShardSets describes all sets of shards that have workers, on any node, sorted by name. It does not
-// block: it reads this node's copy of the state, and fails while there is none.
+// ShardSets describes all sets of shards that have workers, on any node, sorted by name. It does
+// not block: it reads this node's copy of the state, and fails while the node has no copy.
 func (n *Node) ShardSets() ([]shard.Status, error) { return n.shards.Sets() }
 
 // ShardStats returns the counters of each set of shards that this node runs, sorted by name. A set
@@ -45,7 +47,8 @@ func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 // DrainShards moves the shards of all sets away from a node. The node gets no shards until
 // [Node.UndrainShards], even if it restarts. A shard stays on the node while all other workers are
 // full or failing. You can call DrainShards on any node, even if the drained node is unreachable.
-// The cluster forgets the drain when no peer, member or observer has had that name for 45 minutes.
+// The cluster forgets the drain when no peer, member or observer has had the drained node's name
+// for 45 minutes.
 //
 // DrainShards blocks until the cluster has recorded the drain, or until ctx or the node ends. It
 // does not wait for the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the
@@ -61,7 +64,7 @@ func (n *Node) UndrainShards(ctx context.Context, node string) error {
 }
 
 // DrainedNodes returns the names of the nodes that [Node.DrainShards] has drained, sorted. It does
-// not block: it reads this node's copy of the state, and fails while there is none.
+// not block: it reads this node's copy of the state, and fails while the node has no copy.
 func (n *Node) DrainedNodes() ([]string, error) { return n.shards.Drained() }
 
 // newShards returns the manager of this node's shards.

@@ -51,12 +51,13 @@ type Status struct {
 	// Sync describes the server that the list comes from, nil without one.
 	Sync *peers.SyncState `json:"-"`
 
-	// Alive is the number of members that are alive, including this node and unreachable ones.
+	// Alive is the number of members that are alive, including this node and members that are alive
+	// but unreachable from this node.
 	Alive int `json:"alive"`
 	// Observers is how many of the alive members are observers. Observers that have left or failed
 	// are not counted in any field.
 	Observers int `json:"observers,omitzero"`
-	// Leaving is the number of members that have announced that they leave.
+	// Leaving is the number of members that have announced that they are leaving.
 	Leaving int `json:"leaving"`
 	// Left is the number of members that have left on purpose.
 	Left int `json:"left"`
@@ -69,7 +70,7 @@ type Status struct {
 
 	// Consensus is this node's part in Raft.
 	Consensus *ConsensusStatus `json:"-"`
-	// Backup describes the scheduled backups of the cluster, nil if it has none.
+	// Backup describes the scheduled backups of the cluster, nil if the cluster schedules none.
 	Backup *kithtype.BackupStatus `json:"backup,omitempty"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
 	Problems []string `json:"problems"`

@@ -18,7 +18,7 @@ import (
 // work has the earliest deadlines, so it cannot use up the time of the steps that other nodes
 // depend on. All steps end within three seconds.
 const (
-	headStartOvertime = 250 * time.Millisecond // the time used here extends the next two deadlines
+	headStartOvertime = 250 * time.Millisecond // the time that the head start uses extends the next two deadlines
 	finishOvertime    = time.Second            // services, shards, and work that still has its locks
 	workOvertime      = finishOvertime + maxSessionGrace
 	handOverOvertime  = 2500 * time.Millisecond
@@ -29,9 +29,10 @@ const (
 )
 
 // These constants are the deadlines of the steps while the context of Leave has not ended. They
-// count from the end of the DrainTimeout, so a long head start or grace leaves less time for the
-// later steps. Withdrawing the services and flushing the log add up to a second each. The total
-// stays within the thirteen seconds that the comment of Leave states.
+// count from the end of the DrainTimeout. So if the handlers' head start or the holders' grace
+// (steps 3 and 4 of Leave) takes long, the later steps have less time. Withdrawing the services and
+// flushing the log add up to a second each. The total stays within the thirteen seconds that the
+// comment of Leave states.
 const (
 	hopsLimit     = time.Second     // for the requests that package forward is relaying
 	handOverLimit = 7 * time.Second // the next step, leaving gossip, takes up to 2.5 s
@@ -43,7 +44,7 @@ const (
 
 const (
 	// handlerPatience is how long after the DrainTimeout Leave waits for handlers that ignore their
-	// contexts. Then it returns without them.
+	// contexts. Then Leave returns, although they are still running.
 	handlerPatience = 10 * time.Second
 	// stopPoll is the interval at which a stop checks whether work has ended.
 	stopPoll = 2 * time.Millisecond
@@ -58,8 +59,8 @@ const (
 //
 // Close first closes the message port and ends the contexts of handlers, whose replies are lost. If
 // a handler is still running and the node holds a lock, owns a shard or leads a group, Close waits
-// for the handler for up to the session's grace, half a second by default. Then it ends all other
-// contexts, stops Raft and closes the control port.
+// for the handler for up to the session's grace, half a second by default. Then Close ends all
+// other contexts, stops Raft and closes the control port.
 //
 // Finally, Close waits until all handlers have returned, unless Leave has already stopped waiting
 // for them. Handlers must therefore not call Close. It waits at most one second for the logger. A
@@ -75,7 +76,8 @@ func (n *Node) Close() error {
 }
 
 // Leave finishes the work in progress, leaves the cluster and closes the node. Other nodes see this
-// one as left, not failed. It stays in the peers list and can start again; see also [Node.Retire].
+// node as left, not failed. The node stays in the peers list and can start again; see also
+// [Node.Retire].
 //
 // Package replica calls Leave at the right moment. Without that package, follow "Shutdown" in
 // docs/deploy.md. Handlers run until Leave returns, so do not call Unhandle or end the context of
@@ -87,23 +89,23 @@ func (n *Node) Close() error {
 //     shards and hands them over; see shard.Set.Run.
 //  2. New requests fail with transport.ErrUnreachable and the outcome [NotDone], so that callers
 //     ask another node. Running handlers and queued messages get Config.DrainTimeout to finish.
-//  3. Handlers may depend on the functions that Group.Lead runs, so they get a head start: Leave
-//     waits until they have finished, for at most two seconds or the DrainTimeout, whichever is
-//     less. Then the contexts of those functions end with [ErrSessionEnded], and the functions get
-//     a DrainTimeout of their own.
+//  3. Handlers may depend on the functions that Group.Lead runs, so the handlers get a head start:
+//     Leave waits until the handlers have finished, for at most two seconds or the DrainTimeout,
+//     whichever is less. Then the contexts of those functions end with [ErrSessionEnded], and the
+//     functions get a DrainTimeout of their own.
 //  4. When the handlers and functions have finished or run out of time, the contexts of locks and
 //     group members end with the same cause. Holders get the session's grace, half a second by
 //     default, to release their locks. For the functions of step 3, the grace is the last part of
 //     their DrainTimeout.
 //  5. Each [Client] that has held something is closed. The session ends, which releases all that is
-//     still held. If this node is the Raft leader, it transfers leadership. If it is a voter, a
-//     learner is promoted in its place. Without a learner, a cluster of five voters shrinks to
-//     three, and a cluster of three keeps its voters.
+//     still held. If this node is the Raft leader, it transfers leadership. If this node is a
+//     voter, a learner is promoted in its place. Without a learner, a cluster of five voters
+//     shrinks to three, and a cluster of three keeps its voters.
 //  6. The node announces that it has left. Until then it accepts messages from [Node.Send], and
 //     gives them another DrainTimeout to finish. Messages that arrive during steps 4 and 5 are held
-//     back until this step. Their handlers can still take locks and write ephemeral keys, in a new
-//     and final session, if they pass their own context to those calls. Leave logs how many
-//     messages it has accepted but not handled.
+//     back until this step. The handlers of those messages can still take locks and write ephemeral
+//     keys, if they pass their own context to those calls. The node opens a new and final session
+//     for them. Leave logs how many messages it has accepted but not handled.
 //  7. This node's own calls finish, new ones fail with [ErrClosed], and the node closes.
 //
 // An idle node leaves within three seconds. Once the shards have drained, Leave takes at most the
@@ -112,7 +114,8 @@ func (n *Node) Close() error {
 // without waiting for it.
 //
 // For the cluster, Leave has the effect of a crash if there is no majority, or if handing over the
-// vote takes more than five seconds. That also applies once all other nodes have been down together.
+// vote takes more than five seconds. The stop also counts as a crash later, if all other nodes are
+// down at the same time: they keep the announcement of the stop only in memory.
 //
 // If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds.
 // The head start is then limited to 250 ms, and the program's work to 1.5 s. If that cuts a step
@@ -134,9 +137,9 @@ func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 // instead of step 6, except on an observer. After step 4, [Node.Send] to this node waits, and fails
 // with transport.ErrNoPeer once the entry is removed.
 //
-// Retire blocks up to five seconds longer than Leave, and closes the node in any case. Beside the
-// errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such
-// as [ErrNoQuorum], or that the node is the last peer.
+// Retire blocks up to five seconds longer than Leave, and closes the node in any case. It returns
+// the errors of Leave. If the entry was not removed, Retire also returns the reason: an error of
+// [Node.EditPeers], such as [ErrNoQuorum], or an error that says that the node is the last peer.
 func (n *Node) Retire(ctx context.Context) error { return n.leave(ctx, true) }
 
 // DrainTimeout returns how long [Node.Leave] waits for work in progress: Config.DrainTimeout, or
@@ -211,10 +214,10 @@ func (n *Node) awaitShutDown(ctx context.Context) {
 	}
 }
 
-// outlastHolder returns a context that ends with ctx, unless the cause is ErrSessionEnded. A holder
-// may pass its own context to Leave, and Leave itself ends that context with this cause. That must
-// not shorten the remaining steps. If ctx has a deadline or has already ended, outlastHolder
-// returns it unchanged.
+// outlastHolder returns a context that ends with ctx, unless the cause is ErrSessionEnded. The
+// holder of a lock or group position may pass its own context to Leave, and Leave itself ends that
+// context with ErrSessionEnded. The remaining steps of Leave must still get their full time. If ctx
+// has a deadline or has already ended, outlastHolder returns ctx unchanged.
 func outlastHolder(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, hasDeadline := ctx.Deadline(); hasDeadline || ctx.Err() != nil {
 		return ctx, func() {}
@@ -240,10 +243,11 @@ func (n *Node) drainShards(ctx context.Context) {
 	n.shards.Drain(ctx)
 }
 
-// sessionGrace returns the time that a holder has to stop (S11).
+// sessionGrace returns how much time the holder of a lock or position gets to stop its work (S11).
 func (n *Node) sessionGrace() time.Duration { return min(maxSessionGrace, n.cfg.SessionTTL/8) }
 
-// logWork logs the holders and handlers that still work, if there are any. more has further attributes.
+// logWork logs the holders and handlers that are still running, if there are any. The argument more
+// has further attributes for the record.
 func (n *Node) logWork(level slog.Level, message string, holders queue.Holders, more ...any) {
 	var attrs []any
 	if names := holders.Working(); len(names) > 0 {
@@ -272,8 +276,8 @@ type ending struct {
 	closeLog    sync.Once
 }
 
-// once runs shutDown on its first call. All calls block until that run has finished. They wait on a
-// channel, because virtual time stands still while a goroutine waits for a sync.Once.
+// once runs shutDown on its first call. All calls block until that run has finished. The calls wait
+// on a channel, because virtual time stands still while a goroutine waits for a sync.Once.
 func (e *ending) once(shutDown func()) {
 	first := false
 	e.closeOnce.Do(func() { first, e.closed = true, make(chan struct{}) })

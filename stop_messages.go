@@ -7,7 +7,8 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// passLate is middleware that sends calls through the gate n.lateCalls once a stop has begun.
+// passLate is middleware that makes handler calls pass the gate n.lateCalls once a stop has begun.
+// The gate lets Leave hold those calls back while it ends the node's session.
 func (n *Node) passLate(next transport.Handler) transport.Handler {
 	return func(ctx context.Context, m transport.Message) (transport.Message, error) {
 		if n.lateCalls.Begun() {
@@ -28,8 +29,8 @@ func (n *Node) drainMessages(ctx context.Context) {
 	}
 }
 
-// logUnhandled logs how many one-way messages the stop has lost. failedBefore is the number that
-// had already failed when the stop began. The message port must be closed.
+// logUnhandled logs how many one-way messages the stop has lost. failedBefore is the number of
+// messages that had already failed when the stop began. The message port must be closed.
 func (n *Node) logUnhandled(failedBefore int64) {
 	if lost := n.messages.OneWayStats().Unhandled - failedBefore; lost > 0 {
 		n.log.Warn("accepted messages were not handled during the stop", "messages", lost,

@@ -21,7 +21,7 @@ type workDrain struct {
 	node    *Node
 	began   time.Time
 	timeout time.Duration // the DrainTimeout
-	grace   time.Duration // how long holders get to release
+	grace   time.Duration // how long holders get to release their locks and positions
 	removes bool          // the node is about to remove its entry, after which handlers cannot use the cluster
 
 	functions queue.Holders      // the functions of Lead that Leave waits for
@@ -30,8 +30,8 @@ type workDrain struct {
 }
 
 // drainWork refuses new requests, and waits for handlers, functions and holders. ctx is the context
-// of Leave. If ctx has ended and the work does not finish in the overtime, drainWork returns its
-// cause.
+// of Leave. If ctx has ended and the work does not finish in the overtime, drainWork returns the
+// cause of ctx.
 func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes bool) error {
 	defer n.queues.FinishStop()
 	if n.running.Err() != nil {
@@ -77,7 +77,7 @@ func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes boo
 // returns early if no function is running. A function that has itself called Leave counts as
 // running.
 func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
-	own := drain.NewOvertime(ctx) // a new overtime, since draining the shards may have used up Leave's
+	own := drain.NewOvertime(ctx) // draining the shards may have used up the overtime of Leave
 	defer own.Close()
 
 	own.Run(headStartOvertime, func(ctx context.Context) {
@@ -96,9 +96,10 @@ func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
 	})
 }
 
-// awaitWithLocks waits for the functions and handlers while their locks are still valid. It waits
-// for the functions until one grace before due. It waits for the handlers until then too, or until
-// their own timeout if that is later.
+// awaitWithLocks waits for the functions and handlers while their locks are still valid. The locks
+// end w.grace before the deadline due, and awaitWithLocks waits for the functions until that
+// moment. It waits for the handlers until the same moment, or until the handlers' own DrainTimeout
+// has passed if that is later.
 func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	locksEnd := due.Add(-w.grace)
 	functions, cancel := w.until(ctx, locksEnd)
@@ -110,18 +111,19 @@ func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	defer cancel()
 	w.awaitHandlers(handlers)
 
-	// Messages that have just arrived get a grace, even if other work has used up the time.
+	// Messages that have just arrived get at least w.grace to finish, even if other work has used
+	// up the time.
 	messages, cancel := w.until(ctx, later(handlersEnd, time.Now().Add(w.grace)))
 	defer cancel()
 	if w.removes {
-		w.node.messages.Drain(messages) // senders wait from now on, and fail when the entry is removed
+		w.node.messages.Drain(messages) // senders wait from now on, and fail when this node's entry is removed
 	}
 	w.node.lateCalls.Pause(messages)
 }
 
-// finish ends the contexts of the holders, and gives them the grace to release. It waits for
-// functions and handlers until due. If there are holders, it waits for them at least until the
-// grace is over.
+// finish ends the contexts of the holders, and gives the holders w.grace to release their locks and
+// positions. It waits for functions and handlers until the deadline due. If there are holders, that
+// deadline is no earlier than the end of the grace.
 func (w workDrain) finish(ctx context.Context, due time.Time) {
 	holders := w.node.queues.StopAll()
 	graceEnd := time.Now().Add(w.grace)

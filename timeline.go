@@ -25,7 +25,7 @@ type TimelineEvent struct {
 	Text string `json:"text"`
 	// Cause says why the event happened, "" if the node does not know.
 	Cause string `json:"cause,omitempty"`
-	// ID is the same on all nodes for an event that all of them learn. It is "" for events that a
+	// ID is the same on all nodes for an event that all nodes learn of. It is "" for events that a
 	// node noticed by itself.
 	ID string `json:"id,omitempty"`
 }
@@ -44,7 +44,7 @@ const (
 	TimelineLock TimelineKind = kithtype.TimelineLock
 	// TimelineGroup means that a group has lost a member, perhaps its leader, or that an empty
 	// group has gained a leader. When a session ends, a single event lists all groups and locks
-	// that it held.
+	// that the session held.
 	TimelineGroup TimelineKind = kithtype.TimelineGroup
 	// TimelineShards means that the shards of a set get new owners.
 	TimelineShards TimelineKind = kithtype.TimelineShards
@@ -69,9 +69,9 @@ func (n *Node) Timeline(after time.Time) []TimelineEvent {
 	return events
 }
 
-// WatchTimeline streams the events of [Node.Timeline], and then each new one. It ends when ctx
-// ends, or with [ErrClosed] when the node has ended. A reader that is too slow misses events that
-// are no longer kept.
+// WatchTimeline streams the events of [Node.Timeline], and then each new event. The stream ends
+// when ctx ends, or with [ErrClosed] when the node has ended. A reader that is too slow misses
+// events that are no longer kept.
 func (n *Node) WatchTimeline(ctx context.Context, after time.Time) iter.Seq2[TimelineEvent, error] {
 	return func(yield func(TimelineEvent, error) bool) {
 		watching, cancel := context.WithCancel(ctx)

@@ -17,14 +17,14 @@ const (
 	guardResultAge = guardInterval - time.Second
 	// guardTimeout limits a check. It is long enough for a stale agent to reply with the reason.
 	guardTimeout = httpwire.StaleAfter + 500*time.Millisecond
-	// returnDelay is how long an agent gets to recover from an outage after another agent has
-	// recovered, before requests leave it.
+	// returnDelay applies after an outage, once another agent has recovered. It is how long
+	// requests wait for their own agent to recover too, before they move to the other agent.
 	returnDelay = 3 * time.Second
 )
 
 // outage tracks whether a long-lived request lacks an agent with current state, for
-// [Client.OnStale]. Only one goroutine uses it at a time. While the request has a guard, that is
-// the guard's goroutine.
+// [Client.OnStale]. Only one goroutine uses an outage at a time. While the request has a guard,
+// only the guard's goroutine uses it.
 type outage struct {
 	notify func(error) // may be nil
 	active bool
@@ -32,8 +32,8 @@ type outage struct {
 
 func (c *Client) newOutage() *outage { return &outage{notify: c.onStale} }
 
-// set records why the request is not served, or nil if it is. It calls notify when an outage begins
-// or ends.
+// set records why the request is not being served; stale is nil while it is being served. set calls
+// notify when an outage begins or ends.
 func (o *outage) set(stale error) {
 	if was := o.active; was != (stale != nil) {
 		if o.active = !was; o.notify != nil {
@@ -44,13 +44,13 @@ func (o *outage) set(stale error) {
 
 // guard checks the agent that serves a long-lived request, such as a watch. An agent is current if
 // it can answer a linearizable read, and stale otherwise. If the agent is silent or stale and
-// another agent is current, the guard ends the request, so that the client repeats it there.
-// Otherwise the request continues. So during an outage of the whole cluster, waiters keep their
-// positions and workers keep their shards.
+// another agent is current, the guard ends the request, so that the client repeats it on the other
+// agent. Otherwise the request continues. So during an outage of the whole cluster, waiters keep
+// their positions and workers keep their shards.
 //
 // The checks are linearizable reads, which agents of all releases answer. A nil guard does nothing.
 type guard struct {
-	notices chan error // the agent's latest notice of whether it is stale
+	notices chan error // the agent's latest notice: an error if it is stale, nil if it is current
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
@@ -80,7 +80,8 @@ func (c *Client) startGuard(ctx context.Context, end context.CancelCauseFunc, to
 	return g
 }
 
-// next waits for a notice or the next check, and returns why the agent is stale, nil if it is not.
+// next waits for a notice or the next check, and returns why the agent is stale, or nil if the
+// agent is not stale.
 func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error {
 	pause := guardInterval
 	if o.active {
@@ -95,8 +96,8 @@ func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error
 	case <-time.After(pause):
 	}
 
-	// Keep listening for notices during the check. If the agent is stale, its next notice takes as
-	// long as the check does.
+	// Keep listening for notices during the check. A stale agent needs as long to fail the check as
+	// to send its next notice, so the notice can arrive first.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	checked := make(chan error, 1)
@@ -144,14 +145,15 @@ func (c *Client) checkCurrent(ctx context.Context, a *agent, maxAge time.Duratio
 
 		err := c.ask(ctx, a, request{op: "check", path: "/limits", timeout: httpwire.StaleAfter})
 		if refusal, ok := errors.AsType[*ReplyError](err); ok {
-			refusal.URL = a.base // omit the path, since the caller has not asked for /limits
+			refusal.URL = a.base // omit the path, because the caller has not asked for /limits
 		}
 		return err
 	})
 }
 
-// shouldLeave reports whether a request should leave the stale agent from. That is so if another
-// agent is current, and from does not recover.
+// shouldLeave reports whether a request should move away from its stale agent, which is the
+// argument from. The request should move if another agent is current and the stale agent does not
+// recover.
 func (c *Client) shouldLeave(ctx context.Context, from *agent, o *outage) bool {
 	began := time.Now()
 	if !c.moveToCurrent(ctx, from) {
@@ -169,8 +171,9 @@ func (c *Client) shouldLeave(ctx context.Context, from *agent, o *outage) bool {
 // errFound ends the checks of other agents.
 var errFound = errors.New("an agent is current")
 
-// moveToCurrent looks for a current agent other than from, and reports whether it has found one. It
-// asks all agents at once. Further requests go to the first agent that passes the check.
+// moveToCurrent looks for a current agent, and reports whether it has found one. It checks all
+// agents concurrently, except the agent in the argument from. Further requests go to the first
+// agent that passes the check.
 func (c *Client) moveToCurrent(ctx context.Context, from *agent) bool {
 	ctx, found := context.WithCancelCause(ctx)
 	defer found(nil)

@@ -64,7 +64,7 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	forget := context.AfterFunc(w.ended, func() { _ = w.checkHangUp() })
 	result := c.run(w, w.head.request)
 	forget()
-	release() // finishing the reply need not delay a move of the duty
+	release() // the leadership or the shard can move while the rest of the reply is sent
 
 	conn := c.conn.Load()
 	if conn == nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// relay forwards a request from the node that has received it from the client. It reads from the
-// stream what the remote handler does with its ResponseWriter, and repeats those calls on the
-// client's ResponseWriter.
+// relay forwards one request to another node. It runs on the node that has received the request
+// from the client. The stream reports the calls that the remote handler makes on its
+// ResponseWriter, and the relay repeats those calls on the client's ResponseWriter.
 type relay struct {
 	*attempts
 	stream   *transport.Stream
@@ -105,7 +105,8 @@ func (x *relay) requestHead() requestHead {
 }
 
 // seemsEndless is called if the reply is a hijacked connection or an event stream. It marks the
-// request as endless, unless the program decides that with the option Endless.
+// request as endless, so that Leave does not wait for the request. It does nothing if the program
+// identifies endless requests itself, with the option Endless.
 func (x *relay) seemsEndless() {
 	if x.front.isEndless == nil {
 		x.endless = true

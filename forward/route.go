@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// The limits of the pause between attempts. A change of the holder, the node that leads the
-	// group or owns the shard, ends the pause early.
+	// The limits of the pause between attempts. The pause ends early if the holder changes. The
+	// holder is the node that has the duty: it leads the group, or owns the shard.
 	minPause, maxPause = time.Millisecond, 100 * time.Millisecond
 	// silencePoll is how often an attempt that has no answer checks whether it should go on.
 	silencePoll = 100 * time.Millisecond
@@ -33,8 +33,8 @@ var (
 	errNoHandler = errors.New("it has no handler for forwarded requests; its program may be an older version")
 )
 
-// attempts holds the state of a request that this node could not serve at once, while it looks for
-// a node that admits the request.
+// attempts holds the state of a request that this node could not serve at once. The state lasts
+// while this node looks for a node that admits the request.
 type attempts struct {
 	client
 	front   *Handler
@@ -43,10 +43,11 @@ type attempts struct {
 	wait    wait
 	endHop  func()
 	endless bool         // see Endless
-	outcome duty.Outcome // of the attempt that was admitted
+	outcome duty.Outcome // the outcome of the attempt that was admitted
 }
 
-// route makes attempts until a node admits the request. If none does in time, it answers with 503.
+// route makes attempts until a node admits the request. If no node admits the request in time,
+// route answers with 503.
 func (h *Handler) route(c client, id duty.ID) duty.Outcome {
 	a := &attempts{client: c, front: h, node: h.node, id: id, wait: h.newWait(c.r)}
 	a.endless = h.isEndless != nil && h.isEndless(carriedFields(c.r))
@@ -95,7 +96,8 @@ func (h *Handler) mistake() error {
 	return nil
 }
 
-// noteVacancy records that no node serves the duty. The node reports a problem if that lasts.
+// noteVacancy records that no node serves the duty. This node reports a problem if the vacancy
+// lasts.
 func (a *attempts) noteVacancy() { a.node.host.Vacancies.Record(a.id, (*prober)(a.front)) }
 
 func mayRetry(err error) bool {
@@ -133,7 +135,8 @@ func (a *attempts) retry() error {
 	}
 }
 
-// try makes one attempt. After an error, no handler has seen the request, so it can be tried again.
+// try makes one attempt. After an error, no handler has seen the request, so the request can be
+// tried again.
 func (a *attempts) try() error {
 	holder, err := a.node.host.Holder(a.id)
 	switch {
@@ -168,7 +171,7 @@ func bareCause(err error) error {
 	return err
 }
 
-// hop asks another node to admit the request, and then relays it.
+// hop asks another node to admit the request, and then relays the request to that node.
 func (a *attempts) hop(holder string) error {
 	x := &relay{attempts: a}
 	err := x.open(holder, encodeOpening(a.id, a.r, a.endless))

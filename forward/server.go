@@ -54,17 +54,18 @@ func newServer(ctx context.Context, front *Handler, hold duty.Hold, handler http
 // servedKey marks the contexts of requests that have reached their handlers.
 type servedKey struct{}
 
-// serverContext combines two contexts for handlers. It ends with the duty (duty.Hold.Context), and
-// has the values of the context that was passed to Serve.
+// serverContext combines two contexts for handlers. It ends when this node's duty, the leadership
+// of a group or the ownership of a shard, ends (duty.Hold.Context). It has the values of the
+// context that was passed to Serve.
 type serverContext struct {
 	context.Context
 	values context.Context
 	server *server
 }
 
-// Value implements context.Context. Package context also calls Value to find a parent that it can
-// cancel children with synchronously. c.values comes from context.WithoutCancel and offers no such
-// parent, so the lookup finds the duty's context.
+// Value implements context.Context. Package context also calls Value to find a cancelable parent
+// context, which then cancels its children synchronously. c.values comes from context.WithoutCancel
+// and offers no such parent, so the lookup finds the duty's context.
 func (c *serverContext) Value(key any) any {
 	switch key {
 	case servedKey{}:

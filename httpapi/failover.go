@@ -15,13 +15,14 @@ import (
 
 // A client that knows other agents sends the header X-Leader-Within. If this agent is unlikely to
 // complete such a request, it refuses the request at once, so that the client can try another
-// agent. If it proposed the change instead, the outcome would be unknown, and the client could not
-// safely retry.
+// agent. If this agent proposed the change to Raft instead, the outcome would be unknown, and the
+// client could not safely retry.
 
 // errCannotCommit means that changes through this node do not complete, although it has a leader.
 var errCannotCommit = errors.New("this agent cannot complete writes")
 
-// leaderWithin returns the header X-Leader-Within of r, false if the client has no other agent.
+// leaderWithin returns the duration in the header X-Leader-Within of r. It reports false if there
+// is no valid header, which means that the client has no other agent.
 func leaderWithin(r *http.Request) (time.Duration, bool) {
 	ms, err := strconv.ParseUint(r.Header.Get(httpwire.LeaderHeader), 10, 31)
 	return time.Duration(ms) * time.Millisecond, err == nil
@@ -68,8 +69,8 @@ func commitError(writeWait time.Duration, diskFull bool) error {
 }
 
 // whileWritesCommit returns a context that ends if this agent cannot commit the write that adds
-// member to the queue. It does so only for a client that has other agents. A request for a lock has
-// no time limit, so it would otherwise wait for ever.
+// member to the queue. A request for a lock has no time limit, so the request would otherwise wait
+// for ever. If the client has no other agent, whileWritesCommit returns ctx unchanged.
 func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, member string) (context.Context, context.CancelFunc) {
 	if _, ok := leaderWithin(r); !ok {
 		return ctx, func() {}

@@ -22,11 +22,11 @@ const (
 	confirmRetry = 250 * time.Millisecond
 )
 
-// staleness says whether the node's state may lack committed changes. The zero value means that it
-// is current.
+// staleness says whether the node's state may lack committed changes. The zero value means that the
+// state is current.
 type staleness struct {
 	err   error         // why the state cannot be confirmed
-	lasts time.Duration // how long the monitor has been trying to confirm it
+	lasts time.Duration // how long the monitor has been trying to confirm the state
 }
 
 // staleMonitor notifies long-lived requests when the node's state is stale: a linearizable read has
@@ -104,8 +104,8 @@ func (m *staleMonitor) run(ctx context.Context) {
 	}
 }
 
-// confirm returns nil as soon as a linearizable read succeeds. It returns an error after
-// [httpwire.StaleAfter], which it extends by the scheduling delays of busy nodes.
+// confirm returns nil as soon as a linearizable read succeeds. It returns an error if no read
+// succeeds within [httpwire.StaleAfter]. That limit grows by the scheduling delays of busy nodes.
 func (m *staleMonitor) confirm(ctx context.Context) error {
 	ctx, cancel := m.late.WithTimeout(ctx, httpwire.StaleAfter, late.Commit)
 	defer cancel()

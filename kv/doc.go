@@ -11,10 +11,11 @@
 //
 // # Revisions
 //
-// One counter numbers the changes of the whole cluster: of keys, locks, groups, sessions and events. A transaction
-// is one change. A key is at the revision of its last change, and no revision is used twice. So if a key is still at
-// the revision that you have read, it has not changed since. [Store.Update] and [IfRevision] rely on that.
-// [IfUnchanged] is the same for all keys with a prefix.
+// One counter numbers the changes of the whole cluster: of keys, locks, groups, sessions and
+// events. A transaction is one change. A key is at the revision of its last change, and no revision
+// is used twice. So if a key is still at the revision that you have read, the key has not changed
+// after your read. [Store.Update] and [IfRevision] rely on that. [IfUnchanged] makes the same check
+// for all keys with a prefix.
 //
 // # Counters
 //
@@ -65,9 +66,10 @@
 //
 // # Keys that disappear
 //
-// [Ephemeral] keys are deleted when the session of the node that wrote them ends: when the node leaves or crashes, or after it
-// was silent for the session's TTL. Keys with a [TTL] expire by time that the leader measures, so that wall clocks do not
-// matter; the time can stand still while there is no leader.
+// [Ephemeral] keys are deleted when the session of the node that wrote them ends: when the node
+// leaves or crashes, or after it was silent for the session's TTL. Keys with a [TTL] expire by a
+// clock that the leader keeps, so wall clocks do not matter. That clock can stand still while there
+// is no leader.
 //
 // # Fencing
 //

@@ -9,8 +9,9 @@
 //
 // # Guarantees
 //
-// At most one caller holds the lock, or n with [Limit], in order of arrival. The queue is replicated: it survives
-// crashes of leaders, and restarts of all nodes.
+// At most one caller holds the lock, or at most n callers with [Limit]. Callers get the lock in
+// order of arrival. Their queue is replicated: it survives crashes of leaders, and restarts of all
+// nodes.
 //
 // A lock is held until it is released or the session of its node ends. [Held.Context] ends before
 // another caller can get the lock: the holder counts its session's TTL from the moment at which it
@@ -19,10 +20,12 @@
 //
 // # Fencing tokens
 //
-// A process can be paused, by the garbage collector, a debugger or a hypervisor, between checking the context and writing. When it
-// continues, another one may hold the lock. No lock can prevent that, but the store that is written to can refuse late writes,
-// because every holder has a higher [Held.Token] than the ones before. Use kv.IfHeld for kith's own keys, and [Fence] for other
-// stores. With a limit above one, holders with different tokens work at the same time: use only kv.IfHeld.
+// A process can be paused, by the garbage collector, a debugger or a hypervisor, between checking
+// the context and writing. When it continues, another process may hold the lock. No lock can
+// prevent that, but the store that is written to can refuse late writes, because every holder has a
+// higher [Held.Token] than all earlier holders. Use kv.IfHeld for kith's own keys, and [Fence] for
+// other stores. With a limit above one, holders with different tokens work at the same time: use
+// only kv.IfHeld.
 //
 // # Losing a lock
 //
@@ -35,8 +38,8 @@
 //   - [ErrReleased]: the holder has called Release.
 //
 // A revoked lock still belongs to its holder until Release. In the other cases the lock is gone.
-// The exception is the lock of a kith.Client, which stays until Release for as long as the client's
-// session lasts.
+// The exception is the lock of a kith.Client: it stays held until Release is called or the client's
+// session ends.
 //
 // Callers that stop waiting leave nothing behind: their slots in the queue are removed in the background if necessary.
 package lock

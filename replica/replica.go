@@ -20,8 +20,8 @@ import (
 // Replica is a running node with the work of its program. [Run] and [RunOn] create it. Its methods
 // are safe for concurrent use, and only Wait blocks.
 //
-// Go, Accept and Serve only add work, which Wait starts. Calling them after Wait, or with nil, fails
-// the replica.
+// Go, Accept and Serve only add work, which Wait starts. If you call them after Wait, or with a nil
+// argument, the replica stops and Wait returns an error.
 type Replica struct {
 	cfg  Config
 	node *kith.Node
@@ -30,7 +30,7 @@ type Replica struct {
 	log  *slog.Logger
 	logs *logqueue.Queue
 
-	// stopping ends when there is a reason to stop, which is its cause.
+	// stopping ends when there is a reason to stop. The context's cause is that reason.
 	stopping  context.Context
 	beginStop context.CancelCauseFunc
 	// life is the context of the program and its functions.
@@ -40,18 +40,18 @@ type Replica struct {
 	accepting    context.Context
 	endAccepting context.CancelFunc
 
-	endSetUp    func() bool // separates life from stopping, and reports whether life has not ended
+	endSetUp    func() bool // detaches r.life from r.stopping; false if r.stopping has already ended
 	dropEarly   func()      // makes the node drop messages that have no handler
 	startJobs   func()      // lets schedules begin
 	reportReady func()      // lets /readyz and the status pass
 	forgetNode  func() bool // stops watching for the end of the node
 
 	stopped chan struct{} // closed when result is set
-	result  error         // of Wait
+	result  error         // the result of Wait
 
 	mu       sync.Mutex // guards the fields below
 	failures []error
-	waited   bool // Wait was called, so the lists no longer change
+	waited   bool // Wait was called, so the lists in work no longer change
 	work     work
 }
 
@@ -95,17 +95,18 @@ func reportSetUp(node *kith.Node) (end func()) {
 	}
 }
 
-// Node returns the node. The replica makes it leave, so do not call its Leave or Close.
+// Node returns the node. The replica calls the node's Leave during the stop, so do not call Leave
+// or Close yourself.
 func (r *Replica) Node() *kith.Node { return r.node }
 
 // Go adds work that lasts as long as the node: Group.Lead, Set.Run of package shard, and goroutines
 // that handlers rely on. The context of fn ends after the node has left.
 //
-// If fn returns before the stop, even with nil, the replica stops and Wait fails. Otherwise a replica
-// that looks healthy would never do this work again. Do work that ends in the set-up, or in a
-// goroutine of your own.
+// If fn returns before the stop, even with nil, the replica stops and Wait fails. Otherwise a
+// replica that looks healthy would never do this work again. If a piece of work is meant to finish,
+// run it during the set-up, or in a goroutine of your own.
 //
-// During the stop, an error of fn makes Wait fail too, unless it only reports the stop:
+// During the stop, an error of fn makes Wait fail too, unless the error only reports the stop:
 // context.Canceled, kith.ErrClosed, kith.ErrSessionEnded, net.ErrClosed or http.ErrServerClosed.
 func (r *Replica) Go(fn func(ctx context.Context) error) {
 	r.add("Go", fn == nil, func(origin string) {
@@ -116,11 +117,13 @@ func (r *Replica) Go(fn func(ctx context.Context) error) {
 // Accept adds work that comes from outside the cluster and needs the node, such as a gRPC server or
 // the consumer of a queue.
 //
-// stop is closed after the linger. fn should then take no new work, finish the work that it has, and
-// return. The node waits [Config].StopTimeout for that before it leaves. ctx ends only after the node
-// has left, so pass it to the work. The result of fn counts as with [Replica.Go].
+// The channel stop is closed during the replica's stop, after [Config].Linger has passed. fn should
+// then take no new work, finish the work that it has, and return. The node waits up to
+// [Config].StopTimeout for fn to return, and then leaves. ctx ends only after the node has left, so
+// pass ctx to the work. The result of fn is treated as [Replica.Go] describes.
 //
-// A gRPC server, whose listener the set-up has opened so that /readyz cannot pass too early:
+// The following code runs a gRPC server. Open its listener during the set-up, so that /readyz
+// cannot pass before the port is open:
 //
 //	r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
 //		go func() { <-stop; server.GracefulStop() }()
@@ -128,8 +131,8 @@ func (r *Replica) Go(fn func(ctx context.Context) error) {
 //		return server.Serve(listener)       // returns after GracefulStop
 //	})
 //
-// The example shows a consumer. Wait starts fn even if the cluster has no majority yet, so call
-// Node.Ready before you take work that you cannot give back.
+// The Example of this method shows the consumer of a queue. Wait starts fn even if the cluster has
+// no majority yet, so call Node.Ready before you take work that you cannot give back.
 func (r *Replica) Accept(fn func(ctx context.Context, stop <-chan struct{}) error) {
 	run := func(ctx context.Context) error { return fn(ctx, r.accepting.Done()) }
 	r.add("Accept", fn == nil, func(origin string) {
@@ -138,12 +141,13 @@ func (r *Replica) Accept(fn func(ctx context.Context, stop <-chan struct{}) erro
 }
 
 // Serve adds an HTTP server, which listens at s.Addr. It uses TLS if s.TLSConfig has a certificate,
-// or a callback for one. The replica starts s and shuts it down, so do not do that yourself. It
-// also wraps s.BaseContext, so that the contexts of requests end with the stop's last step.
+// or a callback that returns a certificate. The replica starts s and shuts it down, so do not do
+// that yourself. It also wraps s.BaseContext, so that the contexts of requests end with the stop's
+// last step.
 //
-// A request that never ends delays each stop by [Config].StopTimeout. The streams of package live end
-// by themselves; end others with s.RegisterOnShutdown. As with any http.Server, the stop does not
-// wait for hijacked connections, such as WebSockets.
+// A request that never ends delays each stop by [Config].StopTimeout. The streams of package live
+// end by themselves; end other streams with s.RegisterOnShutdown. As with any http.Server, the stop
+// does not wait for hijacked connections, such as WebSockets.
 func (r *Replica) Serve(s *http.Server) {
 	r.add("Serve", s == nil, func(origin string) {
 		r.work.servers = append(r.work.servers, newServer(origin, s))
@@ -175,10 +179,11 @@ func (r *Replica) add(method string, isNil bool, appendTo func(origin string)) {
 // Wait opens the ports, starts the work, and lets /readyz pass. It blocks until the replica has
 // stopped and the node has left. If the stop has begun during the set-up, Wait starts nothing.
 //
-// Wait returns nil after a clean stop. Otherwise its error wraps all failures, the first one first: a
-// port that cannot be opened, a function or server that has ended before the stop, a function that
-// outlasts the stop, the end of the node, and the errors of Node.Leave. Other work that is late only
-// causes a warning. A second call returns the result of the first.
+// Wait returns nil after a clean stop. Otherwise its error wraps all failures, in the order in
+// which they occurred. These are failures: a port that cannot be opened, a function or server that
+// has ended before the stop, a function that outlasts the stop, the end of the node, and the errors
+// of Node.Leave. Other work that is late only causes a warning. A second call returns the result of
+// the first.
 func (r *Replica) Wait() error {
 	r.mu.Lock()
 	first := !r.waited
@@ -218,13 +223,14 @@ func (r *Replica) runWork() error {
 	}
 	select {
 	case <-r.stopping.Done():
-	case <-apiEnded: // stop gets the cause from Drain or from the node
+	case <-apiEnded: // r.stop learns why, from the API's Drain or from the node
 		r.beginStop(errors.New("the API has ended"))
 	}
 	return r.stop(r.work, r.linger())
 }
 
-// listen opens the ports of all servers, or none, and reports whether the work can start.
+// listen opens the ports of all servers, and reports whether the work can start. If a port cannot
+// be opened or the stop has begun, listen closes the ports again.
 func (r *Replica) listen() bool {
 	for _, s := range r.work.servers {
 		if r.stopping.Err() == nil {
@@ -243,7 +249,7 @@ func (r *Replica) listen() bool {
 	return false
 }
 
-// fail records err for Wait and begins the stop, unless err is nil.
+// fail records err for Wait, and begins the stop. It does nothing if err is nil.
 func (r *Replica) fail(err error) {
 	if err == nil {
 		return

@@ -15,31 +15,32 @@ import (
 	"github.com/kith-go/kith/internal/storage/apidir"
 )
 
-// Program sets the work of a replica up, and ends with "return r.Wait()". What it defers then runs
-// after the node has left. If it returns earlier, such as with an error of the set-up, its deferred
-// calls run first, and the node leaves afterwards.
+// Program sets up the work of a replica, and ends with "return r.Wait()". The program's deferred
+// calls then run after the node has left. If the program returns without calling Wait, for example
+// with an error from the set-up, its deferred calls run first, and the node leaves afterwards.
 //
-// ctx has the values of the context of [Run]. A stop during the set-up ends ctx at once, and waits
-// for the program to return or call Wait. Otherwise ctx ends after the node has left.
+// ctx has the values of the context of [Run]. If the stop begins during the set-up, ctx ends at
+// once, and the stop waits until the program returns or calls Wait. Otherwise ctx ends after the
+// node has left.
 //
-// The set-up can begin before the cluster has formed. Calls that need a majority wait for it, as does
-// Node.Ready. With Run, messages from Node.Send that arrive before their handler is registered wait
-// for it until the set-up ends, up to 16,384 of them.
+// The set-up can begin before the cluster has formed. Calls that need a majority wait for the
+// cluster, and so does Node.Ready. With Run, the node keeps up to 16,384 messages from Node.Send
+// that arrive before their handler is registered. They wait for the handler until the set-up ends.
 type Program func(ctx context.Context, r *Replica) error
 
 var errNilProgram = errors.New("replica: the program is nil")
 
-// Run starts a node and its API, calls program on the calling goroutine, and blocks until that has
-// returned and the node has left. The API answers once kith.Start has returned.
+// Run starts a node and its API, calls program on the calling goroutine, and blocks until program
+// has returned and the node has left. The API answers once kith.Start has returned.
 //
-// Run handles SIGTERM and SIGINT, which begin the stop, as does the end of ctx. A second signal kills
-// the process. Signals within a second of the first are ignored, because wrappers such as timeout(1)
-// send duplicates.
+// Run handles SIGTERM and SIGINT. Either signal begins the stop, and so does the end of ctx. A
+// second signal kills the process. Signals within a second of the first are ignored, because
+// wrappers such as timeout(1) send duplicates.
 //
-// Run returns nil after a clean stop, also if that has interrupted the start or the set-up.
-// Otherwise it returns the errors of kith.Start, httpapi.Start, the program and [Replica.Wait]. Exit
-// with a code other than 0 then, so that your supervisor restarts the program. Run itself never
-// exits the process, and recovers no panics.
+// Run returns nil after a clean stop, even if the stop has interrupted the start or the set-up.
+// Otherwise it returns the errors of kith.Start, httpapi.Start, the program and [Replica.Wait].
+// After an error, exit with a code other than 0, so that your supervisor restarts the program. Run
+// itself never exits the process, and recovers no panics.
 func Run(ctx context.Context, cfg Config, program Program) error {
 	if program == nil {
 		return errNilProgram
@@ -48,7 +49,8 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 	ctx, release := withSignals(ctx, cmp.Or(cfg.Node.Logger, slog.Default()))
 	defer release()
 
-	// A node should not join its cluster only to leave because the settings of its API are wrong.
+	// Open the API's port first. Otherwise, if the settings of the API are wrong, the node would
+	// join its cluster and leave again at once.
 	listener, err := cfg.API.Listen(ctx)
 	if err != nil {
 		return unlessEnded(ctx, err)
@@ -77,14 +79,16 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 }
 
 // startAPI serves the API on listener. A node without a state directory may be unable to write any
-// file, as in a read-only container. It then serves only its probes, unless cfg names a port for the API.
+// file, as in a read-only container. Such a node serves only its health probes and metrics, unless
+// cfg names a port for the API.
 func startAPI(ctx context.Context, node *kith.Node, cfg httpapi.Config, listener net.Listener) (*httpapi.Server, error) {
 	optional := nilptr.Clear(cfg.Listener) == nil && (cfg.Addr == "" || cfg.Addr == httpapi.Off)
 	cfg.Listener = listener
 
 	api, err := httpapi.Start(ctx, node, cfg)
 	if optional && errors.Is(err, apidir.ErrNoDirectory) {
-		// Without a TCP port, Open opens nothing. It only turns the error into a warning.
+		// Without a TCP port, the field Open gives no user access to the API. Its only effect here
+		// is that ErrNoDirectory becomes a warning.
 		probes := httpapi.Config{Addr: httpapi.Off, Open: true, HealthAddr: cfg.HealthAddr, Metrics: cfg.Metrics}
 		return httpapi.Start(ctx, node, probes)
 	}
@@ -94,8 +98,8 @@ func startAPI(ctx context.Context, node *kith.Node, cfg httpapi.Config, listener
 // RunOn is [Run] for a node that is running already, such as one of package kithtest. It starts no
 // API and handles no signals, so it works in virtual time. It ignores cfg.Node and cfg.API.
 //
-// End ctx to begin the stop. The node leaves as it does with Run. Node.CheckReady returns what
-// /readyz would.
+// End ctx to begin the stop. The node leaves as it does with Run. Node.CheckReady returns the
+// result that /readyz would report.
 func RunOn(ctx context.Context, node *kith.Node, cfg Config, program Program) error {
 	if node == nil {
 		return errors.New("replica: the node is nil")
@@ -106,7 +110,8 @@ func RunOn(ctx context.Context, node *kith.Node, cfg Config, program Program) er
 	return newReplica(ctx, node, cfg, func() {}).run(program)
 }
 
-// logLast logs a record while there may be no node, and waits a second at most for the logger.
+// logLast logs a record without using the node's log queue, because there might be no node. It
+// waits a second at most for the logger.
 func logLast(log *slog.Logger, level slog.Level, message string, attrs ...any) {
 	log, logs := logqueue.Wrap(log)
 	defer logs.Close()
@@ -125,7 +130,7 @@ func (r *Replica) run(program Program) error {
 			err = errNoWait
 		}
 		r.fail(unlessEnded(r.life, err))
-		err = r.Wait() // it starts no work, because of the failure or the stop
+		err = r.Wait() // Wait starts no work here, because the stop has already begun
 	}
 
 	if r.result != nil && !errors.Is(err, r.result) {

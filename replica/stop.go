@@ -12,7 +12,7 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// lastReplies is how long requests can still answer after the node has left.
+// lastReplies is how long HTTP handlers can still send their replies after the node has left.
 const lastReplies = time.Second
 
 // isStopping reports whether there is a reason to stop. Work can notice the end of the node before
@@ -32,8 +32,8 @@ func (r *Replica) linger() time.Duration {
 	return 0
 }
 
-// stop takes the steps that the package's overview lists, and returns all failures. started is the
-// work that is running.
+// stop takes the steps that the package's documentation lists, and returns all failures. The
+// argument started is the work that is running.
 func (r *Replica) stop(started work, linger time.Duration) error {
 	defer r.logs.Close()
 	level := slog.LevelInfo
@@ -65,8 +65,9 @@ func (r *Replica) stop(started work, linger time.Duration) error {
 	return err
 }
 
-// finishAccepted waits for requests, the functions of Accept, and scheduled calls. Work that is late
-// continues, because Leave gives handlers more time, and ends forwarded streams in order.
+// finishAccepted waits for requests, the functions of Accept, and scheduled calls. It does not cut
+// off work that exceeds the StopTimeout, because Leave gives handlers more time, and ends forwarded
+// streams in an orderly way.
 func (r *Replica) finishAccepted(started work) {
 	r.endAccepting()
 	timeout := r.cfg.stopTimeout()
@@ -94,7 +95,7 @@ func (r *Replica) finishAccepted(started work) {
 	}
 }
 
-// leave makes the node leave. A node that has ended before is a failure.
+// leave makes the node leave. If the node has already ended, leave records a failure instead.
 func (r *Replica) leave() {
 	r.forgetNode()
 	if cause := context.Cause(r.node.Context()); cause != nil {
@@ -108,7 +109,7 @@ func (r *Replica) leave() {
 	}
 }
 
-// endWork ends all that has outlasted the node.
+// endWork ends the servers and functions that are still running after the node has left.
 func (r *Replica) endWork(started work) {
 	r.endLife()
 	timeout := max(r.node.DrainTimeout(), lastReplies)

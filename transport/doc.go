@@ -7,27 +7,30 @@
 //	reply, err := node.Request(ctx, "bravo", "sum", []byte("1 2 3"))
 //
 // A [Messenger] does this for one node. The [Engine] below it moves packets: transport/zmtp over
-// TCP with ZeroMQ's protocol, transport/zmq with libzmq, transport/inproc in memory, for tests. All pass the
-// tests in transport/transporttest.
+// TCP with ZeroMQ's protocol, transport/zmq with libzmq, transport/inproc in memory, for tests. All
+// engines pass the tests in transport/transporttest.
 //
 // # Outcomes
 //
 // A request runs at most once, because it is never sent twice. kith.OutcomeOf returns the outcome of an error:
 //
-//   - NotDone: no handler ran, and none will. ErrNoPeer, ErrNoHandler, ErrOverloaded,
-//     and ErrUnreachable, ErrTooLarge, ErrTimedOut or ErrClosed before the request was sent.
+//   - NotDone: no handler ran, and none will. This is the outcome of ErrNoPeer, ErrNoHandler and
+//     ErrOverloaded. It is also the outcome of ErrUnreachable, ErrTooLarge, ErrTimedOut and
+//     ErrClosed if they occur before the request was sent.
 //   - Done: the handler ran, and returned an error (*RemoteError) or a reply that is too large.
-//   - Unknown: the request was sent, and there was no reply: ErrTimedOut, ErrUnreachable if the
-//     connection broke, ErrPeerRestarted, ErrClosed. The handler may have run. The same applies if it
-//     panicked.
+//   - Unknown: the request was sent, and there was no reply, so the handler may have run. The error
+//     is ErrTimedOut, ErrUnreachable if the connection broke, ErrPeerRestarted or ErrClosed. The
+//     outcome is also Unknown if the handler panicked.
 //
-// Nothing is queued for a peer without a connection, and requests fail as soon as their connection does.
+// Nothing is queued for a peer without a connection, and requests fail as soon as their connection
+// fails.
 //
 // # Time
 //
-// The context of a call limits all of it: waiting for a connection, transmission, and the handler. The remaining time
-// is sent along and becomes the deadline of the handler's context, so the clocks of the nodes do not matter. When the
-// caller's context is canceled, or its process dies, the handler's context is canceled, too.
+// The context of a call limits the whole call: waiting for a connection, transmission, and the
+// handler. The remaining time is sent along and becomes the deadline of the handler's context, so
+// the clocks of the nodes do not matter. When the caller's context is canceled, or its process
+// dies, the handler's context is canceled, too.
 //
 // # Peers
 //
@@ -39,25 +42,26 @@
 //
 // A fleet is a cluster that is too large for connections between all nodes. After
 // [Messenger.SetPeers], a node stays connected to all peers. After [Messenger.SetRoutes] it stays
-// connected only to a few hubs, which report handlers and relay publications. Other connections
-// open when a call needs them and close when they are idle. Package kith chooses the hubs
-// automatically.
+// connected only to a few hubs, which tell it where the handlers are, and relay publications. Other
+// connections open when a call needs them and close when they are idle. Package kith chooses the
+// hubs automatically.
 //
 // # Publications
 //
 // [Messenger.Subscribe] takes a prefix of topics or, with [Exact], one topic. [Messenger.Publish]
 // sends to all subscribers that match, and stores nothing. Queues are limited, at the publisher for
 // each connection and at the subscriber for each subscription. Where a slow subscriber has lost
-// publications, it receives a [LagError] with their number instead. After a broken connection, it
-// receives a LagError without a number.
+// publications, it receives a [LagError] in their place, which says how many were lost. After a
+// broken connection, it receives a LagError without a count.
 //
 // # Streams
 //
-// [Messenger.OpenStream] opens a bidirectional stream of bytes with half-close and deadlines. A slow
-// reader blocks its writer, and nothing else on the same connection.
+// [Messenger.OpenStream] opens a bidirectional stream of bytes with half-close and deadlines. A
+// slow reader blocks only the writer of its own stream, not other traffic on the same connection.
 //
 // # Limits
 //
-// [Limits], and [Concurrency] and [Queue] for each handler, limit the work in progress. Calls beyond a
-// limit fail at once with ErrOverloaded or ErrTooLarge, and nothing ran.
+// [Limits] bounds the work in progress on a node, and [Concurrency] and [Queue] bound it for each
+// handler. Calls beyond a limit fail at once with ErrOverloaded or ErrTooLarge, and no handler
+// runs.
 package transport

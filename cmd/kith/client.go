@@ -35,7 +35,7 @@ type agentAddress struct {
 	dial, token string // arguments of [client.New]; token is "" or was read from tokenFile
 	caFile      string
 
-	// api and tokenFile are also passed to child processes, which may not support unix sockets.
+	// api and tokenFile are also passed to child processes, which might not support unix sockets.
 	// tokenFile is "" if no token is known.
 	api, tokenFile string
 
@@ -46,7 +46,7 @@ type agentAddress struct {
 func (a agentAddress) env() []string {
 	api := a.api
 	if strings.HasPrefix(api, "https:") && strings.HasPrefix(a.dial, "unix:") {
-		api = a.dial // a child process may not trust the certificate
+		api = a.dial // a child process might not trust the certificate
 	}
 
 	env := []string{"KITH_API=" + api}
@@ -64,8 +64,8 @@ func (a *app) namesAgent() bool {
 	return cmp.Or(a.api, a.node, a.getenv("KITH_API"), a.getenv("KITH_NODE")) != ""
 }
 
-// agentAddress returns the address of the agent, from the flags, else the environment, else the
-// nodes of this user.
+// agentAddress returns the address of the agent. It looks first at the flags, then at the
+// environment, and then for this user's nodes on this machine.
 func (a *app) agentAddress() (agentAddress, error) {
 	if a.api != "" && a.node != "" {
 		return agentAddress{}, usageError(errors.New("--api and --node exclude each other"))
@@ -156,8 +156,8 @@ func (a agentAddress) throughSockets(own []ownNode) (_ agentAddress, err error) 
 	return a, err
 }
 
-// nodeAt returns the node of this user that listens at address, if the command should use that
-// node's socket instead.
+// nodeAt returns the node of this user that has the given TCP address. It also reports whether the
+// command should use that node's unix socket instead of the address.
 func nodeAt(own []ownNode, address string) (ownNode, bool) {
 	found := filter(own, func(o ownNode) bool { return o.listensAt(address) && o.Socket != "" })
 	if i := slices.IndexFunc(found, ownNode.runs); i >= 0 {
@@ -180,8 +180,9 @@ func existing(path string) (string, error) {
 	return path, err
 }
 
-// client returns a client for the agent. It uses the ID in $KITH_CLIENT_ID, so that listings can
-// mark the locks and positions of the kith lock or kith run that has started this script.
+// client returns a client for the agent. It uses the ID in $KITH_CLIENT_ID, which "kith lock" and
+// "kith run" pass to the scripts that they start. Listings in such a script can then mark the locks
+// and group positions that belong to the parent command.
 func (a *app) client() (*client.Client, error) {
 	address, err := a.agentAddress()
 	if err != nil {
@@ -214,7 +215,8 @@ func (a agentAddress) newClient() (*client.Client, error) {
 	return client.New(a.dial, a.token, options...)
 }
 
-// asksAgent completes a command that asks an agent: do runs with a client for it.
+// asksAgent adds the agent's flags to cmd, and makes cmd call the function do with a client for
+// that agent.
 func (a *app) asksAgent(cmd *cobra.Command, do func(context.Context, *client.Client, []string) error) *cobra.Command {
 	a.agentFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -228,8 +230,8 @@ func (a *app) asksAgent(cmd *cobra.Command, do func(context.Context, *client.Cli
 	return cmd
 }
 
-// noAgent reports whether err means that nothing answers, as opposed to an agent that this user
-// cannot use for lack of a permission or of trust in its certificate.
+// noAgent reports whether err means that no agent answers. It returns false if there is an agent,
+// but this user lacks the permission to connect or does not trust the agent's certificate.
 func noAgent(err error) bool {
 	_, unreachable := errors.AsType[*client.UnreachableError](err)
 	return unreachable && !errors.Is(err, client.ErrTLS) && !errors.Is(err, fs.ErrPermission)
