@@ -126,7 +126,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	addresses := upkeep.LoadAddressFile(n.host.FS, n.dir)
 	n.endpoint.RecallMachine(addresses.Machine)
 	n.endpoint.Recall(addresses.Own)
-	n.endpoint.RecallEntry(addresses.LastConfirmed(n.endpoint.Self.Control()), addresses.Answered)
+	n.endpoint.RecallEntry(ctx, list, addresses.LastConfirmed(n.endpoint.Self.Control()), addresses.Answered)
 
 	if err := n.assemble(lists, &self); err != nil {
 		return err

@@ -1,7 +1,7 @@
 package endpoint
 
 import (
-	"maps"
+	"context"
 	"net/netip"
 	"slices"
 	"sync"
@@ -56,8 +56,8 @@ func (c *entryCheck) isDisplaced() bool { return c.onTrial && c.at == c.fallback
 
 // RecallEntry takes the control address at which members have last reached this node, and those at
 // which its peers have last answered. Both may be zero. It must be called before the node listens,
-// because it can change Bind.
-func (e *Endpoint) RecallEntry(confirmed netip.AddrPort, answered map[string]netip.AddrPort) {
+// because it can change Bind. It blocks for a second at most.
+func (e *Endpoint) RecallEntry(ctx context.Context, list *peers.Peers, confirmed netip.AddrPort, answered map[string]netip.AddrPort) {
 	c := &e.entry
 	c.former, c.answered = confirmed, answered
 
@@ -66,7 +66,7 @@ func (e *Endpoint) RecallEntry(confirmed netip.AddrPort, answered map[string]net
 		return
 	}
 
-	if e.mustLeaveLoopback() {
+	if e.mustLeaveLoopback(ctx, list) {
 		e.bindTo(netip.Addr{})
 	}
 	c.enabled = !e.bound.IsLoopback() // members on other machines could reach no new address
@@ -79,17 +79,6 @@ func (e *Endpoint) RecallEntry(confirmed netip.AddrPort, answered map[string]net
 	if c.onTrial && confirmed.Addr() != listed {
 		c.fallback = confirmed.Addr()
 	}
-}
-
-// mustLeaveLoopback reports whether a node whose entry is on loopback listens on all addresses, so that
-// it can fall back. That takes a key, and a peer that has run on another machine.
-func (e *Endpoint) mustLeaveLoopback() bool {
-	if !e.listedIP().IsLoopback() || e.Key.IsZero() || e.cfg.JoinHost() != "" || !e.hasFormer(e.cfg.Host.Addresses) {
-		return false
-	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(e.entry.answered)), func(addr netip.AddrPort) bool {
-		return !e.IsOwn(addr.Addr())
-	})
 }
 
 // hasFormer reports whether the addresses of a machine include the one that was confirmed in an earlier run.

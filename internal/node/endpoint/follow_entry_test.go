@@ -72,7 +72,7 @@ func TestCheckEntry(t *testing.T) {
 			if test.confirmed != 0 {
 				confirmed = netip.AddrPortFrom(addr(test.confirmed), e.Self.Control())
 			}
-			e.RecallEntry(confirmed, nil)
+			e.RecallEntry(t.Context(), list, confirmed, nil)
 
 			current := e.Advertise
 			for i, s := range test.steps {
@@ -110,7 +110,7 @@ func TestFormerContactsNeedFormerMachine(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			e.RecallEntry(netip.AddrPortFrom(addr(1), 8000), map[string]netip.AddrPort{"bravo": netip.AddrPortFrom(addr(9), 8000)})
+			e.RecallEntry(t.Context(), list, netip.AddrPortFrom(addr(1), 8000), map[string]netip.AddrPort{"bravo": netip.AddrPortFrom(addr(9), 8000)})
 			if got := e.FormerContacts(); len(got) != want {
 				t.Errorf("machine %d has the contacts %v", host, got)
 			}

@@ -296,6 +296,36 @@ func TestLoopbackEntryAndListening(t *testing.T) {
 	}
 }
 
+// The list alone does not show whether these addresses are a mistake, or the nodes now share a machine.
+func TestLoopbackEntriesWithSamePort(t *testing.T) {
+	long.Test(t)
+	numbered := func(name string) string { return fmt.Sprint("127.0.1.", machineNumber(name)) }
+
+	t.Run("the other machines run", func(t *testing.T) {
+		withSite(t, fromFile, 1, func(s *site) {
+			s.deploy(s.listWith(numbered, trio...))
+			s.roll(trio...)
+			s.awaitAddresses(s.right)
+		})
+	})
+
+	t.Run("they have stopped", func(t *testing.T) {
+		withSite(t, fromFile, 1, func(s *site) {
+			s.Leave("alpha")
+			s.Kill("bravo")
+			s.PowerOff("charlie")
+			s.publish(s.listWith(numbered, trio...), trio...)
+			s.start("alpha")
+
+			// A listener on all addresses would take the ports of bravo and charlie.
+			if conn, err := s.Network().Host(s.silent.Next()).Dial(s.t.Context(), s.Addr("alpha").String()+":7000"); err == nil {
+				conn.Close()
+				s.t.Error("alpha listens beyond loopback")
+			}
+		})
+	})
+}
+
 func TestNewPortIsBlocked(t *testing.T) {
 	long.Test(t)
 	withSite(t, fromFile, 1, func(s *site) {
