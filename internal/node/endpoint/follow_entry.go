@@ -242,11 +242,15 @@ func (c *entryCheck) appliedIP(listed netip.Addr) netip.Addr {
 	return c.at
 }
 
-// ListedIP returns this node's IP address in a list, zero if it has a host name or no entry there.
+// ListedIP returns this node's IP address in a list, zero if it has a host name or no entry there. An
+// entry that has changed to localhost counts as 127.0.0.1, so that members try it.
 func (e *Endpoint) ListedIP(list *peers.Peers) netip.Addr {
 	self, err := list.Get(e.Self.Name)
-	if err != nil {
+	switch {
+	case err != nil:
 		return netip.Addr{}
+	case self.IPAddr == "" && self.IsLoopback() && !e.Self.IsLoopback():
+		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
 	return ipOf(self)
 }

@@ -326,6 +326,20 @@ func TestLoopbackEntriesWithSamePort(t *testing.T) {
 	})
 }
 
+func TestLocalhostIsNoReasonToRestart(t *testing.T) {
+	long.Test(t)
+	withSite(t, fromFile, 1, func(s *site) {
+		list := s.right.Clone()
+		list.Peers[0].IPAddr, list.Peers[0].Domain = "", "localhost"
+		s.deploy(list)
+		s.checkNeverSays("restart")
+		sim.AwaitProblem(s.t, s.Cluster, s.Node("alpha"), "cannot reach alpha at 127.0.0.1", "correct that entry")
+
+		s.deploy(s.right)
+		s.awaitClean(s.right)
+	})
+}
+
 func TestNewPortIsBlocked(t *testing.T) {
 	long.Test(t)
 	withSite(t, fromFile, 1, func(s *site) {
