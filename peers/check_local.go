@@ -22,7 +22,8 @@ func (c *checker) localAddresses(list []*Peer) {
 	c.warnLocal(list, outside(list, (*Peer).IsLoopback), (*Peer).IsLoopback)
 	for _, b := range bridges {
 		isHost := func(p *Peer) bool { return ipOf(p) == b.host.Addr() }
-		isInside := func(p *Peer) bool { return p.IsLoopback() || b.host.Contains(ipOf(p)) }
+		// A host name may be that of a container or guest.
+		isInside := func(p *Peer) bool { return p.IsLoopback() || !ipOf(p).IsValid() || b.host.Contains(ipOf(p)) }
 		c.warnLocal(list, outside(list, isInside), isHost)
 	}
 }

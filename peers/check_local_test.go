@@ -44,6 +44,14 @@ func TestWarningsAboutLocalAddresses(t *testing.T) {
 	}
 }
 
+func TestGuestsWithHostNamesAreNoWarning(t *testing.T) {
+	list := listOfEndpoints("192.168.122.1:6000")
+	list.Peers = append(list.Peers, &Peer{PID: 2, Name: "p2", Hostname: "guest", Port: 6000})
+	if warnings := list.Warnings(); len(warnings) > 0 {
+		t.Errorf("got %v", warnings)
+	}
+}
+
 func TestSharedPortNamesLocalAddress(t *testing.T) {
 	for endpoints, want := range map[string]string{
 		"127.0.1.1:6000 127.0.1.1:6000":   "the cause is a loopback address",

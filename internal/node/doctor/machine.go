@@ -132,9 +132,18 @@ func readPeersFile(path string) (*peers.Peers, *health.PeersFile) {
 
 	file := &health.PeersFile{Path: path, Peers: len(list.Peers)}
 	for _, w := range list.Warnings() {
-		file.Warnings = append(file.Warnings, fmt.Sprint(w))
+		if isAboutAddress(w) {
+			file.Local = append(file.Local, fmt.Sprint(w))
+		} else {
+			file.Warnings = append(file.Warnings, fmt.Sprint(w))
+		}
 	}
 	return list, file
+}
+
+// isAboutAddress reports whether a warning doubts the address of a peer. One about a repeated key has no hint.
+func isAboutAddress(w peers.Fault) bool {
+	return w.Index >= 0 && w.Hint != "" && slices.Contains([]string{"ip_address", "domain", "hostname"}, w.Field)
 }
 
 // readKeyFile returns the cluster key, zero if there is none, and the facts about its file, nil if

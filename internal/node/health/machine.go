@@ -10,6 +10,8 @@ var (
 	peersFileUnusable = kind{"peers-file-unusable", problem, aboutPeersFile, 0}
 	// The peers file of this machine has a doubtful entry.
 	peersFileWarning = kind{"peers-file-warning", warning, aboutPeersFile, 0}
+	// The peers file of this machine has an address that other machines may not reach, such as loopback.
+	peersFileLocal = kind{"peers-file-local", notice, aboutPeersFile, 0}
 	// The key file of this machine is missing or cannot be used.
 	keyFileUnusable = kind{"key-file-unusable", problem, aboutKey, 0}
 	// The node of this machine does not run.
@@ -38,6 +40,7 @@ type PeersFile struct {
 	Path, Error string
 	Peers       int
 	Warnings    []string
+	Local       []string // doubts about addresses, which may work all the same
 }
 
 // KeyFile is the result of reading the file with the cluster key.
@@ -85,6 +88,9 @@ func (d *diagnosis) peersFile(f *PeersFile) {
 	}
 	for _, w := range f.Warnings {
 		d.add(peersFileWarning, "", "%s: %s", f.Path, w)
+	}
+	for _, doubt := range f.Local {
+		d.add(peersFileLocal, "", "%s: %s", f.Path, doubt)
 	}
 	d.fine(aboutPeersFile, "%s is valid, with %s", f.Path, phrase.Count(f.Peers, "peer"))
 }
