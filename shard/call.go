@@ -80,15 +80,15 @@ func (c call) do(ctx context.Context, body []byte, opts []transport.CallOption) 
 
 const callOp = "call shard"
 
-// call is a call by key.
+// call is a request to the owner of one shard.
 type call struct {
 	set     *Set
 	index   int
 	key     string
 	once    *journal.Request  // nil without a request ID
-	request transport.Message // as the middleware has passed it on
+	request transport.Message // the request after the middleware has run
 
-	owner string // of the last attempt, "" if there was none
+	owner string // the node of the last attempt; "" if there was no attempt
 }
 
 // run makes all attempts of a request that has passed the middleware.
@@ -110,7 +110,7 @@ func (c *call) failed(err error) error {
 	return notDone(callOp, fmt.Sprint(c.set.name, "/", c.index), err)
 }
 
-// errNoState means that this node has no copy of the state to look the owner up in.
+// errNoState means that this node has no copy of the state in which to look up the owner.
 var errNoState = errors.New("shard: no state")
 
 // send makes one attempt, to the owner that find returns.
@@ -142,7 +142,7 @@ func mayRetry(err error) bool {
 	return errors.Is(err, transport.ErrNoHandler) || errors.Is(err, transport.ErrUnreachable) || errors.Is(err, transport.ErrNoPeer)
 }
 
-// retry makes attempts until one is final, or ctx ends.
+// retry makes attempts until an attempt succeeds or must not be retried, or until ctx ends.
 func (c *call) retry(ctx context.Context) (transport.Message, error) {
 	m := c.set.manager
 
@@ -222,7 +222,8 @@ func encodeCall(to address, key string, body []byte) []byte {
 	return append(append(request, key...), body...)
 }
 
-// indexOfCall returns the index of the shard that a request is for, 0 if it is too short.
+// indexOfCall returns the index of the shard that a request is for, or 0 if the request is too
+// short.
 func indexOfCall(request []byte) int {
 	if len(request) < callHead {
 		return 0
@@ -244,9 +245,9 @@ func decodeCall(request []byte) (to address, key string, body []byte, err error)
 // No valid count has this bit, so releases before 0.6.0 refuse the call as not done.
 const hasRequestID = 1 << 15
 
-// requestHead is the size of the header that encodeRequest writes. Four bytes have the milliseconds
-// since the first attempt, or 0 in the first attempt. One byte has the length of the ID. The ID and
-// the event follow.
+// requestHead is the size of the header that encodeRequest writes. Four bytes hold the milliseconds
+// since the first attempt, or 0 in the first attempt. One byte holds the length of the request ID.
+// The ID and the event follow.
 const requestHead = 5
 
 func encodeRequest(r journal.Request, event []byte) []byte {

@@ -52,8 +52,11 @@
 //
 // Calls wait for a shard whose load hangs, until the [LoadTimeout]. If a new version of your program
 // hangs while it loads, each updated worker blocks one shard. An owner counts as unreachable only if
-// the nodes of most other workers cannot call it. A slow key does not delay other shards if the set
-// has two handlers or more, but all shards share the limits of a connection and of waiting bytes.
+// the nodes of most other workers cannot call it.
+//
+// A slow key does not delay other shards if the set's transport.Concurrency is 2 or more; see
+// [HandlerOptions]. But all shards share the limits of a connection, and the limit on the bytes of
+// waiting calls.
 //
 // # Limits of the quarantine
 //
@@ -61,23 +64,23 @@
 // must come within 15 minutes of the previous one or, on a single node, within 30 s of the shard's
 // start. Other shards that are suspected of the crashes may have no owner meanwhile.
 //
-// If workers also die for other reasons, as on spot machines, the shard's owners must die clearly
-// faster than other workers. Detecting that can take three times as many crashes. kith may miss a
-// shard that takes long to crash its owner, or several such shards among only three or four
-// workers. In a roll-out, workers that end by Close or are killed count as deaths. Workers that end
-// by Leave do not.
+// If workers also die for other reasons, as on spot machines, a shard is quarantined only if its
+// owners die clearly faster than other workers. Detecting that can take three times as many
+// crashes. kith may miss a shard that takes long to crash its owner, or several crashing shards in
+// a set with only three or four workers. In a roll-out, workers that end by Close or are killed
+// count as crashed. Workers that end by Leave do not.
 //
 // Workers that are killed at random can still get a healthy shard quarantined, until its first
 // trial after 15 s. In simulations, that happens in up to a tenth of all series of 100 kills, and
 // more often if another shard really does crash its owners.
 //
-// Crashes do not count if a set of three or more workers loses all of them at once. Nor do they
-// count against a shard that returns errors while other shards do too. If several shards begin to
-// fail together, and no other shard starts successfully meanwhile, kith assumes a fault that all
-// workers share.
+// Crashes do not count if a set has three or more workers and loses all of them at once. Nor do
+// crashes count against a shard that returns errors while other shards return errors too. If
+// several shards begin to fail together, and no other shard starts successfully meanwhile, kith
+// assumes a fault that all workers share.
 //
-// An owner that has only lost its session counts as dead until it returns, because a shard can
-// stall its process before it crashes it.
+// An owner that has only lost its session counts as crashed until it returns. The reason is that a
+// shard can stall the owner's process, and so end the session, before it crashes the process.
 //
 // # Two signals
 //

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// The limits of the pause after a shard has failed, which grows with each failure. It is reset
-	// once the shard's function has run for maxFailurePause.
+	// The limits of the pause after a shard has failed. The pause grows with each failure, and is
+	// reset once the shard's function has run for maxFailurePause.
 	minFailurePause, maxFailurePause = 100 * time.Millisecond, 30 * time.Second
-	// trialFailures is the number of failures that a failed trial of a quarantined shard counts as.
-	// The resulting pause gives the planner time to end the trial.
+	// A failed trial of a quarantined shard counts as trialFailures failures. The resulting pause
+	// gives the planner time to end the trial.
 	trialFailures = 6
 
 	// slowDrain is how long a shard drains before the worker records that in the shard's slot. Most
@@ -48,28 +48,28 @@ type part struct {
 
 	moving   *time.Timer // not nil while the part counts towards MaxMoves
 	moveEnd  time.Time   // when the part stops counting towards MaxMoves
-	waiting  bool        // it is in loads.waiting
-	deferred bool        // it is in moves.deferred
+	waiting  bool        // the part is in loads.waiting
+	deferred bool        // the part is in moves.deferred
 
 	failures int
-	refused  bool      // its last command has failed
+	refused  bool      // the part's last command has failed
 	pauseEnd time.Time // the worker does not enter the queue before this time
 }
 
 // ownership is the state of a part while this worker has the shard, and zero otherwise.
 type ownership struct {
-	shard      *Shard         // nil unless the slot holds and the function was started
-	started    time.Time      // by this node's clock
-	since      record.Instant // the same in agreed time
+	shard      *Shard         // nil unless the slot holds the lock and the function has started
+	started    time.Time      // when the function started, by this node's clock
+	since      record.Instant // when the function started, in the cluster's agreed time
 	announced  bool           // the slot's data is written, or being written
 	annotating *command       // the last write of that data, nil before the first
 	draining   bool
 	asked      bool // the drain is for a move, not because the shard's context has ended
 
 	// See progress.go for these fields.
-	loaded  time.Time // zero while it loads
-	proven  bool      // it has run long enough to count as successful
-	hasTurn bool      // it counts towards MaxLoads
+	loaded  time.Time // when the load finished; zero while the shard loads
+	proven  bool      // the shard has run long enough to count as successful
+	hasTurn bool      // the shard counts towards MaxLoads
 	failed  bool
 }
 
@@ -266,7 +266,7 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 }
 
 // declines reports whether this worker stays out of a shard's queue, whatever the plan says. first
-// is whether it would get the shard at once.
+// is true if the worker would be first in the queue, and so get the shard at once.
 func (m *localMember) declines(p *part, first bool) bool {
 	owner, _ := m.view.Plan().Of(p.index)
 	switch {
@@ -278,14 +278,15 @@ func (m *localMember) declines(p *part, first bool) bool {
 	return m.quota.tight
 }
 
-// isFull reports whether this worker has as many shards as it may.
+// isFull reports whether this worker has reached MaxShards.
 func (m *localMember) isFull() bool { return m.set.maxShards > 0 && m.owned >= m.set.maxShards }
 
 // stepOwned is the step of a worker that runs the function.
 func (m *localMember) stepOwned(p *part, lock lockView) {
 	switch {
 	case p.draining:
-	case lock.revoked || p.shard.ctx.Err() != nil: // drain reports the function if it does not return
+	// If the context has ended and the function does not return, drain logs a warning.
+	case lock.revoked || p.shard.ctx.Err() != nil:
 		m.drain(p, lock)
 	case m.isLeaving():
 		if lock.length > 1 || m.hurry {
@@ -306,8 +307,8 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 }
 
 // annotate writes the data of a shard's slot in the background, after the previous write has
-// finished. If the write fails, the former owner counts its move as unfinished until it times out;
-// see moves.check.
+// finished. If the write fails, the former owner counts the shard's move as unfinished until the
+// move times out; see moves.check.
 func (m *localMember) annotate(p *part, r record.Owner) {
 	slot, before := p.slot, p.annotating
 	p.annotating = m.background(func() {}, func() (*queue.Slot, error) {
@@ -409,8 +410,9 @@ func (m *localMember) disown(p *part) {
 	p.ownership = ownership{}
 }
 
-// drain asks the function of a shard to finish, and ends its contexts if that takes too long. The
-// lock stays held until the function has returned.
+// drain asks the function of a shard to finish. If that takes too long, drain cancels the contexts
+// of the shard's calls, and later the context of the function. The lock stays held until the
+// function has returned.
 func (m *localMember) drain(p *part, lock lockView) {
 	p.draining, p.asked = true, p.shard.ctx.Err() == nil
 	m.server.draining.Add(1)

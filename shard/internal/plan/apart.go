@@ -10,15 +10,17 @@ import (
 // withheld stands in for the owner of a shard that must get none, while an assigner runs.
 const withheld = -2
 
-// suspectLoad is what assignSuspects has given a worker.
+// suspectLoad has the number of suspects that assignSuspects has given a worker, and the lowest
+// Limit among those suspects.
 type suspectLoad struct{ count, limit int }
 
 func (l suspectLoad) admits(s rules.Suspect) bool {
 	return l.count < min(cmp.Or(l.limit, s.Limit), s.Limit)
 }
 
-// assignSuspects chooses the workers of the suspects. The workers for trials go into owners, so that they
-// displace no other shard. The others become fixed, and count in the balance.
+// assignSuspects chooses a worker for each suspect. A suspect that is on trial is entered in
+// owners, so that it displaces no other shard. Any other suspect is marked in fixed, so that
+// balance counts it in the worker's share but does not move it.
 func (a assigner) assignSuspects(owners []int, fixed []bool) {
 	for _, s := range a.verdict.Suspects {
 		fixed[s.Index] = false
@@ -60,7 +62,8 @@ func (a assigner) assignSuspects(owners []int, fixed []bool) {
 			continue
 		}
 
-		// The nodes that have died with it may be the cause, so all others come first.
+		// The nodes on which the shard's owners have died may be the real cause, so prefer any
+		// other node.
 		died := func(w int) bool { return slices.Contains(s.Avoid, a.workers[w].node) }
 		cost := func(w int) []int {
 			chosen := cmp.Or(a.workers[w].run, a.workers[w].id) == s.On
@@ -69,7 +72,7 @@ func (a assigner) assignSuspects(owners []int, fixed []bool) {
 		switch best := slices.MinFunc(choices, func(x, y int) int { return slices.Compare(cost(x), cost(y)) }); {
 		case loads[best].admits(s):
 			give(s, best)
-		case takes(a.holders[s.Index]): // a suspicion stops no shard
+		case takes(a.holders[s.Index]): // a running shard is not stopped only for being a suspect
 			give(s, a.holders[s.Index])
 		case s.Waits && (s.Trial || died(best)) && a.holders[s.Index] == none:
 			owners[s.Index] = withheld

@@ -7,7 +7,7 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// none is the index of no worker.
+// none is the worker index that means "no worker".
 const none = record.None
 
 // assignment has the index of a worker, or none, for each shard.
@@ -15,10 +15,10 @@ type assignment struct {
 	owners, successors []int
 }
 
-// constraints restrict an assignment. The zero value has none.
+// constraints restrict an assignment. The zero value restricts nothing.
 type constraints struct {
 	limits []int  // the maximum number of shards for each worker
-	fixed  []bool // for each shard, whether it keeps its owner if it has one
+	fixed  []bool // for each shard, whether it must stay with its current owner, if any
 
 	zones []string // of each worker, "" for none
 
@@ -97,7 +97,7 @@ func countOwned(workers int, owners []int) []int {
 }
 
 // shares returns how many of total shards each worker gets. It prefers to round up the shares of
-// workers that already have the extra shard, since that saves a move.
+// workers that already have the extra shard, because that saves a move.
 func (c constraints) shares(total int, weights, counts []int) []int {
 	if c.spread {
 		counts = make([]int, len(weights))
@@ -162,8 +162,8 @@ func sumOf(weights []int) (sum int) {
 	return sum
 }
 
-// roundRobin returns a function that returns the workers with room in turn, and none when no room
-// is left. The caller reduces the room.
+// roundRobin returns a function that returns the workers with room in turn. That function returns
+// the constant none when no worker has room left. The caller must reduce room as it assigns shards.
 func roundRobin(room []int) (next func() int) {
 	var turn []int
 	for w, n := range room {

@@ -18,14 +18,14 @@ type candidate struct {
 	node     string
 	zone     string // "" for none
 	weight   int
-	limit    int // of its shards; 0 for none
+	limit    int // the most shards that the worker may have; 0 for no limit
 	standing record.Standing
-	trial    int                   // the number of the trial that it asks for; 0 for none
-	blamed   record.Bitmap         // shards whose failures make it ask for that
-	failed   record.Bitmap         // shards that have failed there
-	slow     record.Bitmap         // shards that it loads slowly
+	trial    int                   // the number of the trial that the worker asks for, or 0
+	blamed   record.Bitmap         // shards whose failures make the worker ask for the trial
+	failed   record.Bitmap         // shards that have failed on the worker
+	slow     record.Bitmap         // shards that the worker loads slowly
 	took     map[int]time.Duration // see record.FailureReport
-	lends    bool                  // it is drained, and good only while it has a shard
+	lends    bool                  // its node is drained, so it is good only while it has a shard
 }
 
 // equal reports whether nothing has changed that calls for a new plan.
@@ -37,8 +37,9 @@ func (c candidate) equal(other candidate) bool {
 
 func (c candidate) hasRoom(count int) bool { return c.limit == 0 || count < c.limit }
 
-// takers returns the indexes of the workers that share the shards: the good ones or, without any,
-// all that are not drained. Their order, which breaks ties, differs from set to set.
+// takers returns the indexes of the workers that share the shards. These are the workers in good
+// standing or, if there are none, all workers that are not drained. Their order breaks ties, and
+// differs from set to set.
 func takers(set string, workers []candidate) []int {
 	anyGood := slices.ContainsFunc(workers, func(c candidate) bool { return c.standing == record.Good })
 
@@ -55,15 +56,15 @@ func takers(set string, workers []candidate) []int {
 	return indexes
 }
 
-// assigner has the input from which run makes an assignment. Workers are indexes into workers, or
-// none.
+// assigner has the input from which run makes an assignment. Its fields refer to a worker by an
+// index into workers, or by the constant none.
 type assigner struct {
 	workers []candidate
 	takers  []int
 	verdict rules.ShardVerdict
 
-	// For each shard: the worker that has it and has not failed with it, and the takers that are
-	// closest to having it.
+	// For each shard, holders has the worker that holds the lock, unless the shard has failed on
+	// that worker. current has the two takers that are closest to getting the shard; see locate.
 	holders []int
 	current assignment
 
@@ -74,10 +75,11 @@ type assigner struct {
 // run returns the owner and the successor of each shard. It has no effects other than on a.tries
 // and a.current.
 //
-// The takers get balanced shares of all shards but those that run on failing workers, those of
-// trials, and those that have failed on a taker. These last ones go from taker to taker until they
-// run, and must not displace others each time. What the takers have no room for stays where it is,
-// or goes to any worker that is not drained, or gets no owner.
+// The takers get balanced shares of the shards. Three kinds of shards are left out of the balance:
+// shards that run on failing workers, shards that are used for trials, and shards that have failed
+// on a taker. A failed shard goes from taker to taker until it runs, and must not displace other
+// shards each time. If the takers have no room for a shard, it stays where it is, or else goes to
+// any worker that is not drained, or else gets no owner.
 func (a assigner) run() assignment {
 	next := unassigned(len(a.holders))
 	healthy := len(a.takers) > 0 && a.workers[a.takers[0]].standing == record.Good
@@ -111,8 +113,9 @@ func (a assigner) run() assignment {
 	return next
 }
 
-// fixed returns the shards that the balance must leave on their takers: all while a move is unsafe,
-// and otherwise those that load slowly, or have failed and not yet run well.
+// fixed returns the shards that balance must leave on their takers. While moves are unsafe, because
+// no worker is good or the verdict suspends moves, these are all shards. Otherwise they are the
+// shards that load slowly, or have failed and not yet run well.
 func (a assigner) fixed(healthy bool) []bool {
 	fixed := make([]bool, len(a.holders))
 	for i, holder := range a.holders {
@@ -123,7 +126,8 @@ func (a assigner) fixed(healthy bool) []bool {
 	return fixed
 }
 
-// preferFaster makes the taker that has loaded a slow shard fastest its successor.
+// preferFaster changes the successor of each shard that loads slowly to the taker that has loaded
+// this shard fastest.
 func (a assigner) preferFaster(next assignment) {
 	counts, best := countOwned(len(a.workers), next.owners), make(map[int]time.Duration)
 	for _, w := range a.takers {
@@ -139,8 +143,9 @@ func unassigned(count int) assignment {
 	return assignment{slices.Repeat([]int{none}, count), slices.Repeat([]int{none}, count)}
 }
 
-// keepOnOthers leaves workers that are not takers what they keep: the failing and the untried ones
-// the shards that they run or try, and the drained ones theirs while a move is unsafe.
+// keepOnOthers assigns the shards that stay on workers other than takers. If any worker is good,
+// failing and untried workers keep the shards that they run or have for a trial. Drained workers
+// keep their shards while moves are unsafe; see fixed.
 func (a assigner) keepOnOthers(owners []int, healthy bool) {
 	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || a.verdict.Hold}
 	for i, holder := range a.holders {
@@ -158,8 +163,9 @@ func (a assigner) keepOnOthers(owners []int, healthy bool) {
 	}
 }
 
-// beginTrials gives a shard to each worker that asks for a trial and has none yet. It prefers one
-// that has no owner anyway, then one that has not failed there. Each trial takes another.
+// beginTrials gives a shard to each worker that asks for a trial and has no shard for it yet. The
+// first choice is a shard that has no owner anyway, and the second is a shard that has not failed
+// on that worker. The search starts at a different shard for each trial.
 func (a assigner) beginTrials(owners []int, failed record.Bitmap) {
 	counts, spared := countOwned(len(a.workers), owners), a.verdict.Apart()
 	keepsOne := make(map[int]bool)
@@ -210,7 +216,7 @@ func (a assigner) failedOnTakers() (failed record.Bitmap) {
 	return failed
 }
 
-// keepFailed leaves the takers the shards that have failed on another one.
+// keepFailed lets a taker keep each shard that it holds and that has failed on another taker.
 func (a assigner) keepFailed(owners []int, failed record.Bitmap) {
 	for i, holder := range a.holders {
 		if owners[i] == none && failed.Has(i) && holder != none && a.workers[holder].standing == record.Good {
@@ -219,7 +225,7 @@ func (a assigner) keepFailed(owners []int, failed record.Bitmap) {
 	}
 }
 
-// balance divides the shards that have no owner in next among the takers, except for those in
+// balance divides the shards that have no owner in next among the takers. It skips the shards in
 // failed.
 func (a assigner) balance(next assignment, failed record.Bitmap, fixed []bool) {
 	if len(a.takers) == 0 {
@@ -250,7 +256,8 @@ func (a assigner) balance(next assignment, failed record.Bitmap, fixed []bool) {
 		current.successors = append(current.successors, takerOf[a.current.successors[i]])
 	}
 
-	// Shards that fail or are on trial leave a gap, so that no other moves to fill it.
+	// Add a placeholder for each shard that fails or is on trial. The placeholder keeps that
+	// shard's place in the shares, so that no other shard moves to fill the gap.
 	gaps := unassigned(away)
 	current = assignment{append(current.owners, gaps.owners...), append(current.successors, gaps.successors...)}
 
@@ -265,8 +272,8 @@ func (a assigner) balance(next assignment, failed record.Bitmap, fixed []bool) {
 	}
 }
 
-// assignFailed gives each shard that has failed to a taker on which it has not, if there is one.
-// Otherwise it stays with its taker, whose pauses keep growing.
+// assignFailed gives each failed shard to a taker on which it has not failed. If there is no such
+// taker, the shard stays with its current taker, which pauses longer after each failure.
 func (a assigner) assignFailed(owners []int, failed record.Bitmap) {
 	counts := countOwned(len(a.workers), owners)
 	for i := range owners {
@@ -321,9 +328,9 @@ func (a assigner) assignRest(owners []int) {
 	}
 }
 
-// completeSuccessors chooses the successors of the shards that balance has not assigned: takers on
-// which they have not failed, in another zone if possible. The former owner of a shard that is on
-// trial takes it back.
+// completeSuccessors chooses the successors of the shards that balance has not assigned. It picks a
+// taker on which the shard has not failed, in another zone than the owner if possible. If a shard
+// is lent to a worker for a trial, its former owner becomes the successor, and so gets it back.
 func (a assigner) completeSuccessors(next assignment, failed record.Bitmap) {
 	counts := countOwned(len(a.workers), next.owners)
 	for i, owner := range next.owners {

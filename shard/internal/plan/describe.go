@@ -12,7 +12,8 @@ import (
 // maxCauses is how many workers the cause of a plan names.
 const maxCauses = 4
 
-// describeUnassigned says why a plan gives shards no owner, "" if all have one or are in quarantine.
+// describeUnassigned says why a plan leaves shards without an owner. It returns "" if every shard
+// has an owner or is in quarantine.
 func describeUnassigned(p *record.Plan) string {
 	ownerless, suspects := 0, 0
 	for i := range p.Owners {
@@ -36,7 +37,8 @@ func describeUnassigned(p *record.Plan) string {
 	return fmt.Sprintf("no worker has room for %s: %s", phrase.Count(ownerless, "shard"), remedy)
 }
 
-// describeChange names the workers that only one of two plans has, or that they treat differently.
+// describeChange names the workers that are in only one of two plans, or that the plans treat
+// differently.
 func describeChange(before, now *record.Plan) string {
 	var causes []string
 	compare := func(p, other *record.Plan, text string) {

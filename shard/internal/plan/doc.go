@@ -1,15 +1,15 @@
 // Package plan decides when the shards of a set need a new plan, and which worker gets which shard.
 // It reads no clock, sets no timer and does no I/O. The scripts in testdata show it at work.
 //
-// Every worker has a [View] of its set. The oldest one also uses a [Planner]: [Planner.Decide] says
-// whether a plan is due and when to ask again, and [Planner.Make] makes it.
+// Every worker has a [View] of its set. The oldest worker also uses a [Planner]: [Planner.Decide]
+// says whether a plan is due and when to ask again, and [Planner.Make] makes the plan.
 //
 // # Which workers a plan has
 //
 // A plan includes all workers that use the set's count and are not leaving. A node flaps if it
-// keeps losing its workers. A new worker on such a node must first stay for [rules.Flaps.Delay]: 2
-// s after the node's second loss, 4 s after the third. It need not wait if no other worker is in
-// good standing.
+// keeps losing its workers. A new worker on such a node must first stay for [rules.Flaps.Delay],
+// which is 2 s after the node's second loss, and 4 s after the third. The worker need not wait if
+// no other worker is in good standing.
 //
 // # When a plan is due
 //
@@ -18,34 +18,34 @@
 //  1. Without workers, no plan is due.
 //  2. If none of the workers is in the current plan, the set is starting. No plan is due until
 //     there are enough workers: the highest MinWorkers that any of them has set, or as many as the
-//     last plan had. If a worker is resuming after a lost session, this wait ends 5 s after it has
-//     joined.
+//     last plan had. If a worker is resuming after a lost session, this wait ends 5 s after that
+//     worker has joined.
 //  3. If a worker of the plan is gone or leaving, a plan is due at once.
 //  4. A plan is due 300 ms after the first new worker has joined, so that workers that start
 //     together cause one rebalance. Every plan includes all new workers, however recently they have
 //     joined.
-//  5. If a worker's standing or zone has changed, or its report of trials, failed shards or slow
-//     loads, a plan is due 50 ms after the last one, plus 30 µs for each shard. A worker that has
-//     just become the planner plans at once.
+//  5. If a worker has changed its standing, its zone, or its report of trials, failed shards or
+//     slow loads, a plan is due 50 ms after the last plan, plus 30 µs for each shard. A worker that
+//     has just become the planner plans at once.
 //  6. The plan's ledger records failed shards and the deaths of their owners. No event shows that
 //     such a shard has recovered, so the planner reviews the ledger periodically. While shards fail
-//     or are suspected of crashes, it does so after 1 s, plus 150 µs for each shard. While a death
-//     merely counts against a shard, it does so after 10 s; a single death counts for 15 minutes.
-//     If the ledger has only deaths that no longer count against any shard, it does so after 15
-//     minutes.
+//     or are suspected of crashes, a review is due after 1 s, plus 150 µs for each shard. While a
+//     death counts against a shard that is not a suspect, a review is due after 10 s; a single
+//     death counts for 15 minutes. If the ledger has only deaths that no longer count against any
+//     shard, a review is due after 15 minutes.
 //
 // The times in rules 5 and 6 count from the last call of Make, even if that call kept the plan. If
 // nodes are busy, the 5 s of rule 2 grow by ten scheduling delays, and the 300 ms of rule 4 by
-// four. During that extra time, Decide asks to be called again within 500 ms, since the delay may
-// end.
+// four. During that extra time, Decide asks to be called again within 500 ms, because the nodes may
+// stop being busy.
 //
 // # Who gets which shard
 //
 // The workers in good standing share the shards by weight, within their limits and with the fewest
-// moves. If there is no such worker, all workers that are not drained share them. [record.Standing]
-// says which shards the other workers keep. A shard is kept away from workers on which it has
-// failed. Shards that are suspected of crashes run on separate workers, and a quarantined shard has
-// an owner only during a trial; see package rules.
+// moves. If there is no such worker, the shards go to all workers that are not drained.
+// [record.Standing] says which shards the other workers keep. A shard is kept away from workers on
+// which it has failed. Shards that are suspected of crashes run on separate workers, and a
+// quarantined shard has an owner only during a trial; see package rules.
 //
 // Successors are chosen so that the shards are balanced again when a worker or a zone is gone. A
 // successor is in another zone than the owner, if possible. If several workers qualify, the planner

@@ -8,17 +8,18 @@ import (
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-// Input is what [Planner.Make] needs beside the decision. It has all locks of the set, so the caller
-// collects it only when a plan is due.
+// Input is what [Planner.Make] needs besides the decision. It contains all locks of the set, so the
+// caller collects it only when a plan is due.
 type Input struct {
 	record.Content
-	Set  string        // its name
+	Set  string        // the name of the set
 	Self record.Worker // the planner's record, which shares a slot with the plan
 
-	Left          map[uint64]bool // the workers that have left in order, by ID; others that are gone have died
-	Retries       map[int]uint64  // see rules.SetFacts
-	LoadsSignaled bool            // see rules.FactsOf
-	RunningSets   int             // on the planner's node
+	// Left has the IDs of the workers that have left cleanly. Any other missing worker has died.
+	Left          map[uint64]bool
+	Retries       map[int]uint64 // see rules.SetFacts
+	LoadsSignaled bool           // see rules.FactsOf
+	RunningSets   int            // the number of sets that run on the planner's node
 }
 
 func (in Input) hasMembersOf(v *View) bool {
@@ -71,7 +72,8 @@ func (in Input) setFacts(v *View, last *record.Plan) rules.SetFacts {
 	return f
 }
 
-// shardsLostWith returns the shards that a plan gives a worker, except those that never reached it.
+// shardsLostWith returns the shards that a plan gives a worker, except the shards that stayed with
+// their previous owner and so never reached that worker.
 func shardsLostWith(id uint64, c record.Content, p *record.Plan) (shards []int) {
 	for index, slots := range c.Locks {
 		stayed := len(slots) > 0 && len(slots[0].Data) > 0 && slots[0].Revision <= p.Revision
@@ -82,8 +84,9 @@ func shardsLostWith(id uint64, c record.Content, p *record.Plan) (shards []int) 
 	return shards
 }
 
-// trimLedger makes a new plan fit into its slot, as far as the ledger is in the way. It drops the closed
-// deaths first, and then all: owners matter most.
+// trimLedger shrinks the ledger of a new plan if the plan does not fit into its slot. It first
+// drops the deaths that no longer count against any shard. If that is not enough, it drops the
+// whole ledger, because the assignment of owners matters more.
 func (in Input) trimLedger(p *record.Plan) {
 	for _, smaller := range []record.Ledger{{Deaths: p.Ledger.OpenDeaths(), Troubles: p.Ledger.Troubles}, {}} {
 		if p.Ledger.IsEmpty() || uint64(len(record.EncodeWorker(in.Self, p))) <= in.ValueBytes {

@@ -6,8 +6,8 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// makePlan returns a plan that starts from the locks as they are. input has the workers, the verdict
-// and spread. before may be nil.
+// makePlan returns a plan that starts from the current state of the locks. The caller sets the
+// fields workers, verdict and spread of input. before may be nil.
 func makePlan(set string, c record.Content, input assigner, before *record.Plan) *record.Plan {
 	workers := input.workers
 	input.takers, input.tries = takers(set, workers), trials(before, workers)
@@ -60,8 +60,9 @@ func locate(c record.Content, a assigner, before *record.Plan) (holders []int, c
 	for i, slots := range c.Locks {
 		owner, successor := before.Of(i)
 
-		// The first of the workers in the queue has the shard, or is about to get it. One on which
-		// it has failed may only not have left yet.
+		// The first worker in the lock's queue has the shard, or is about to get it. Skip workers
+		// on which the shard has failed: they may be in the queue only because they have not left
+		// it yet.
 		ids = ids[:0]
 		for position, slot := range slots {
 			if w, ok := indexOf[record.WorkerOf(slot)]; ok && !a.workers[w].failed.Has(i) {
@@ -75,8 +76,10 @@ func locate(c record.Content, a assigner, before *record.Plan) (holders []int, c
 		}
 		ids = append(ids, owner, successor)
 
-		// A shard in the ledger stays with its holder, but its move is not called off. The news could
-		// come too late, and then plan and shard would keep changing places.
+		// A shard with errors in the ledger normally stays with its holder. But if the last plan
+		// moves the shard to a good worker, do not cancel that move. The new plan could arrive
+		// after the shard has moved, and then each plan would send the shard back to the worker
+		// that it has just left.
 		if w, ok := indexOf[owner]; ok && w != holders[i] && a.verdict.Ledger.Find(i) != nil {
 			if planned := a.workers[w]; planned.standing == record.Good && !planned.failed.Has(i) {
 				holders[i], ids = none, slices.Insert(ids, 0, owner)
@@ -91,7 +94,7 @@ func locate(c record.Content, a assigner, before *record.Plan) (holders []int, c
 	return holders, current
 }
 
-// trials returns for each worker the shard of the trial that it is still in, or none. p may be nil.
+// trials returns, for each worker, the shard of its ongoing trial, or none. p may be nil.
 func trials(p *record.Plan, workers []candidate) []int {
 	tries := slices.Repeat([]int{none}, len(workers))
 	for i, c := range workers {
@@ -102,7 +105,8 @@ func trials(p *record.Plan, workers []candidate) []int {
 	return tries
 }
 
-// firstWorker returns the index of the first candidate that has one other than except, or none.
+// firstWorker looks up the candidates in indexOf, and returns the first index that differs from
+// except. It returns none if there is no such index.
 func firstWorker(candidates []uint64, indexOf map[uint64]int, except int) int {
 	for _, id := range candidates {
 		if i, ok := indexOf[id]; ok && i != except {

@@ -14,37 +14,40 @@ const (
 	// together cause one rebalance.
 	settleTime = 300 * time.Millisecond
 
-	// The least time between two plans for the same workers, and for each shard on top.
+	// The least time between two plans for the same workers is replanPause, plus
+	// replanPausePerShard for each shard of the set.
 	replanPause, replanPausePerShard = 50 * time.Millisecond, 30 * time.Microsecond
 
-	// resumeTime is how long a set that was interrupted waits for its MinWorkers.
+	// resumeTime is how long a set waits for its MinWorkers when it resumes after a lost session.
 	resumeTime = 5 * time.Second
 
-	// How often the planner looks at suspects and at shards that fail, and for each shard on top.
+	// The planner reviews suspects and failing shards at intervals of troubleReview, plus
+	// troubleReviewPerShard for each shard of the set.
 	troubleReview, troubleReviewPerShard = time.Second, 5 * replanPausePerShard
 
 	// deathReview is how often the planner looks at the shards of workers that have died.
 	deathReview = 10 * time.Second
 
-	// manySets is how many sets a node must run for its small ones to be spread, even by moves.
+	// manySets is how many sets the planner's node must run before small sets are spread over the
+	// workers, even at the cost of moves. A small set has fewer than two shards per worker.
 	manySets = 4
 )
 
-// Planner is what the oldest worker remembers between two plans. The zero value has made none.
+// Planner is what the oldest worker remembers between two plans. The zero value has made no plan.
 type Planner struct {
-	settled *View // for which only a review can become due; may be nil
+	settled *View // a view in which only a review of the ledger can become due; may be nil
 	blocked string
 
-	// Of the last call of Make.
+	// These fields describe the last call of Make.
 	made    time.Time
 	basis   []candidate
 	verdict rules.ShardVerdict
 }
 
-// Facts are what [Planner.Decide] needs beside the view.
+// Facts are what [Planner.Decide] needs besides the view.
 type Facts struct {
-	Leaving bool              // the planner itself, whose record may not say so yet
-	Last    *record.Plan      // the newest plan, also of an earlier session; nil if there is none
+	Leaving bool              // the planner is leaving, even if its record does not say so yet
+	Last    *record.Plan      // the newest plan, even from an earlier session; nil if there is none
 	Zones   map[string]string // by node
 	Flaps   rules.Flaps
 	Delay   time.Duration // the highest scheduling delay in the cluster
@@ -58,12 +61,12 @@ type Decision struct {
 	view    *View
 	last    *record.Plan
 	roster  roster
-	waits   time.Time // Wake without the next review
+	waits   time.Time // what Wake would be without the next review of the ledger
 	reviews bool      // the workers are the same, so only a new verdict changes the plan
 }
 
 // Decide says whether a plan is due, by the rules in the package's documentation. Call it with each
-// new view, and at the time that it returns.
+// new view, and again at the Wake time of its result.
 func (p *Planner) Decide(v *View, f Facts, now time.Time) Decision {
 	if until, ok := p.Rests(v, now); ok {
 		return Decision{Wake: until}
@@ -100,21 +103,22 @@ func (p *Planner) Decide(v *View, f Facts, now time.Time) Decision {
 	return d
 }
 
-// Rests reports whether Decide would find nothing due whatever the facts are, and until when; zero for
-// as long as the view stays. It saves the caller collecting them.
+// Rests reports whether Decide would find no plan due, whatever the facts are. If so, the caller
+// need not collect the facts. The answer holds until the returned time or, if that time is zero,
+// until the view changes.
 func (p *Planner) Rests(v *View, now time.Time) (until time.Time, ok bool) {
 	until = p.reviewAt(v)
 	return until, p.settled == v && !hasCome(until, now)
 }
 
-// reviewAt returns when to judge the shards in the ledger again, zero if it is empty.
+// reviewAt returns when to judge the shards in the ledger again, or zero if the ledger is empty.
 func (p *Planner) reviewAt(v *View) time.Time {
 	switch ledger := p.verdict.Ledger; {
 	case p.verdict.Suspects != nil || ledger.Troubles != nil:
 		return p.made.Add(troubleReview + time.Duration(v.count)*troubleReviewPerShard)
 	case ledger.OpenDeaths() != nil:
 		return p.made.Add(deathReview)
-	case ledger.Deaths != nil: // closed deaths only expire
+	case ledger.Deaths != nil: // these deaths count against no shard, and only need to expire
 		return p.made.Add(rules.Memory)
 	}
 	return time.Time{}
@@ -122,8 +126,8 @@ func (p *Planner) reviewAt(v *View) time.Time {
 
 // Make judges the shards, and returns the plan for a decision that is due. wake replaces d.Wake.
 //
-// It returns the view's plan if a new one would be the same, or if the input has other members than
-// the view. In the latter case a plan stays due.
+// It returns the view's plan if a new plan would be the same, or if the input and the view have
+// different members. In the latter case, a plan stays due.
 func (p *Planner) Make(d Decision, in Input, now time.Time) (next *record.Plan, wake time.Time) {
 	v, workers := d.view, d.roster.all
 	if !in.hasMembersOf(v) {
@@ -141,7 +145,7 @@ func (p *Planner) Make(d Decision, in Input, now time.Time) (next *record.Plan, 
 		}
 
 		p.basis, p.verdict, p.blocked = workers, verdict, describeUnassigned(made)
-		d.waits = d.roster.admitsAt // the other new workers are in the plan
+		d.waits = d.roster.admitsAt // only the new workers that the plan leaves out still wait
 	}
 
 	if d.waits.IsZero() {
@@ -150,14 +154,16 @@ func (p *Planner) Make(d Decision, in Input, now time.Time) (next *record.Plan, 
 	return next, Earliest(d.waits, p.reviewAt(v))
 }
 
-// Blocked says why shards get no owner and what to do about it, "" if nothing keeps them from the workers.
+// Blocked says why shards get no owner, and what to do about it. It returns "" if nothing prevents
+// their assignment.
 func (p *Planner) Blocked() string { return p.blocked }
 
-// UsesZones reports whether zones can affect the last plan: it has several workers.
+// UsesZones reports whether zones can affect the last plan, which is so if that plan has several
+// workers.
 func (p *Planner) UsesZones() bool { return len(p.basis) > 1 }
 
-// NoteZones ends the planner's rest if a worker is in another zone than in the last plan. Zones change
-// without a new view.
+// NoteZones makes [Planner.Rests] report false if a worker's zone has changed after the last plan.
+// This is needed because a change of zones creates no new view.
 func (p *Planner) NoteZones(zones map[string]string) {
 	if slices.ContainsFunc(p.basis, func(c candidate) bool { return c.zone != zones[c.node] }) {
 		p.settled = nil

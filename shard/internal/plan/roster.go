@@ -10,16 +10,17 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// roster has the workers that a plan would have at one moment, compared with those of the present plan.
+// roster lists the workers that a new plan would have at one moment, and compares them with the
+// workers of the current plan.
 type roster struct {
 	members []record.Member
-	all     []candidate // the same, for an assigner
-	kept    []candidate // those of the present plan
-	lost    bool        // that plan also has others
+	all     []candidate // members, converted for an assigner
+	kept    []candidate // the candidates that are also in the current plan
+	lost    bool        // the current plan has a worker that is not in members
 
-	// Each is zero if there is no such worker.
-	joinsAt  time.Time // when the first new one of members is due a plan
-	admitsAt time.Time // when the next one that is left out has waited long enough
+	// Each of these times is zero if there is no such worker.
+	joinsAt  time.Time // when a plan is due for the first new worker in members
+	admitsAt time.Time // when the next worker that is left out because its node flaps may be included
 }
 
 func newRoster(v *View, f Facts, now time.Time) (r roster) {
@@ -38,7 +39,7 @@ func newRoster(v *View, f Facts, now time.Time) (r roster) {
 			r.admitsAt = Earliest(r.admitsAt, at)
 		}
 	}
-	if !slices.ContainsFunc(r.members, v.isGood) { // a node that flaps is better than none
+	if !slices.ContainsFunc(r.members, v.isGood) { // a worker on a flapping node is better than no worker
 		r.members, r.admitsAt = willing, time.Time{}
 	}
 
@@ -75,13 +76,14 @@ func newCandidate(v *View, w record.Member, zone string) candidate {
 	return c
 }
 
-// waitsUntil returns the next time at which a worker has waited long enough, zero if none waits.
+// waitsUntil returns the next time at which a new worker has waited long enough for a plan, or zero
+// if no worker is waiting.
 func (r roster) waitsUntil(now time.Time) time.Time {
 	return Earliest(r.admitsAt, upcoming(r.joinsAt, now))
 }
 
-// shortage says why a set that starts must wait for more workers, "" if it need not. The wait ends at
-// until, unless that is zero.
+// shortage says why a starting set must wait for more workers, or returns "" if the set need not
+// wait. until is when the wait ends, or zero if it has no time limit.
 func (r roster) shortage(f Facts, now time.Time) (why string, until time.Time) {
 	wanted := 0
 	for _, w := range r.members {

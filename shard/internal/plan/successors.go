@@ -12,8 +12,8 @@ type succession struct {
 	// For each worker.
 	weights []int
 	owned   [][]int
-	counts  []int // of owned
-	awaited []int // of how many shards it is the successor
+	counts  []int // the number of shards in owned
+	awaited []int // the number of shards that have the worker as their successor
 
 	// For each shard.
 	current, successors []int
@@ -25,10 +25,10 @@ type takeover struct {
 	ties   []tie
 }
 
-// tie is a worker whose share after a takeover may as well be rounded up as down.
+// tie is a worker whose share after a takeover can be rounded either up or down.
 type tie struct {
 	worker int
-	room   int // how many more of the shards it may get; 0 if its share is rounded up
+	room   int // how many more shards of the takeover it can get; 0 if its share is rounded up
 }
 
 // assignSuccessors returns the successor of each shard; see assign.
@@ -48,7 +48,8 @@ func assignSuccessors(weights []int, c constraints, owners, current []int) []int
 		}
 	}
 
-	// Zones come first, so a successor is in its owner's zone only if the others have no room.
+	// Plan for the loss of zones first, so that a successor is in its owner's zone only if the
+	// other zones have no room.
 	var takeovers []takeover
 	for _, workers := range workersByZone(c.zones) {
 		takeovers = append(takeovers, s.planTakeover(workers...))
@@ -57,8 +58,9 @@ func assignSuccessors(weights []int, c constraints, owners, current []int) []int
 		takeovers = append(takeovers, s.planTakeover(w))
 	}
 
-	// The current successors may be few, as after a roll-out with one spare worker. The loop ends, because
-	// each change lowers the sum of awaited*(awaited+1)/weight.
+	// Even out the successors. The current successors may be only a few workers, as after a
+	// roll-out with one spare worker. The loop ends, because each change lowers the sum of
+	// awaited*(awaited+1)/weight.
 	s.awaited = countOwned(len(weights), s.successors)
 	for changed := true; changed; {
 		changed = false
@@ -71,10 +73,11 @@ func assignSuccessors(weights []int, c constraints, owners, current []int) []int
 	return s.successors
 }
 
-// planTakeover chooses the successors that the shards of these workers still lack, so that the shards
-// are balanced again when all of them are gone.
+// planTakeover chooses the missing successors for the shards of the workers in gone, so that the
+// shards are balanced again when all these workers are lost.
 func (s *succession) planTakeover(gone ...int) (t takeover) {
-	// The shards of one owner are adjacent and so take turns. That spreads its loss alone, too.
+	// The shards of one owner are adjacent in t.shards, so shareOut gives them different successors
+	// in turn. So the shards are also spread if only that owner is lost.
 	var chosen []int
 	for _, w := range gone {
 		for _, i := range s.owned[w] {
@@ -103,7 +106,8 @@ func (s *succession) planTakeover(gone ...int) (t takeover) {
 		}
 	}
 
-	// Round up where that keeps a successor, and then for the least used workers.
+	// Round up the shares that let a shard keep its successor first. Then round up the shares of
+	// the workers that are the successor of the fewest shards, relative to their weight.
 	left = min(left, len(tied))
 	sortFirst(tied, left, func(a, b int) int {
 		if keeps := oneIf(present[b] > room[b]) - oneIf(present[a] > room[a]); keeps != 0 {
@@ -129,8 +133,9 @@ func (s *succession) planTakeover(gone ...int) (t takeover) {
 	return t
 }
 
-// gainsWithout returns how many shards each worker gains when some are gone. Any left of the workers in
-// tied gain one more.
+// gainsWithout returns how many shards each worker gains when the workers in gone are lost. After
+// these gains, left shards remain. Each of them can go to any worker in tied, but no worker may get
+// more than one.
 func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 	others, lost := slices.Clone(s.weights), 0
 	for _, w := range gone {
@@ -145,8 +150,9 @@ func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 		gains[w] -= s.counts[w]
 	}
 
-	// A share is rounded up first if that saves a move, and then by how many shards the worker is short of
-	// its part of the lost ones. Remainders do not count: they favor the same workers after every loss.
+	// First round up the shares for which that saves a move. Then prefer the workers whose gain is
+	// furthest below their proportional part of the lost shards. Do not decide by the remainders of
+	// the division, which would favor the same workers after every loss.
 	claims, sum := make([]int, len(fractions)), sumOf(others)
 	for n, f := range fractions {
 		claims[n] = math.MaxInt
@@ -171,8 +177,9 @@ func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 	return gains, tied, left
 }
 
-// relieve passes one shard from the most used of the tied successors to the least used one, if that is
-// more even. It reports whether it did.
+// relieve changes the successor of one shard from the most used worker in t.ties to the least used
+// worker, if that spreads the successors more evenly; see compareUse. It reports whether it changed
+// a successor.
 func (s *succession) relieve(t takeover) bool {
 	var from, to *tie
 	for n, c := range t.ties {
@@ -196,13 +203,14 @@ func (s *succession) relieve(t takeover) bool {
 	return true
 }
 
-// compareUse compares the awaited shards per weight of two workers, if each had so many more.
+// compareUse compares the use of the workers a and b: the number of shards that have the worker as
+// their successor, divided by its weight. It first adds moreA and moreB to these numbers.
 func (s *succession) compareUse(a, moreA, b, moreB int) int {
 	return (s.awaited[a]+moreA)*s.weights[b] - (s.awaited[b]+moreB)*s.weights[a]
 }
 
-// sortFirst moves the n lowest workers to the front, in stable order. For a small n, that is much faster
-// than sorting all.
+// sortFirst moves the n workers that compare lowest to the front, in stable order. For a small n,
+// that is much faster than sorting the whole slice.
 func sortFirst(workers []int, n int, compare func(a, b int) int) {
 	for i, w := range workers {
 		at := min(i, n)
@@ -214,8 +222,8 @@ func sortFirst(workers []int, n int, compare func(a, b int) int) {
 	}
 }
 
-// shareOut gives each of the shards a successor that has room: the current one, or else each in turn.
-// It reduces the room.
+// shareOut gives each of the shards a successor that has room. A shard keeps its current successor
+// if possible, and the other shards go to the workers in turn. shareOut reduces room accordingly.
 func shareOut(shards, room, current, successors []int) {
 	for _, i := range shards {
 		if w := current[i]; w != none && room[w] > 0 {

@@ -12,8 +12,9 @@ import (
 
 // View is what one worker knows about the members of its set, and all that follows from it.
 //
-// A view never changes: each With method returns a new one. So a result is up to date as long as the
-// pointer from which it was derived is the current one. Callers must not modify what they pass or get.
+// A view never changes: each With method returns a new view. So a result that was derived from a
+// view is up to date as long as that *View is the current view. Callers must not modify the
+// arguments or the results of its methods.
 type View struct {
 	self  uint64
 	node  string
@@ -23,12 +24,12 @@ type View struct {
 	targets []string        // see ProbeTargets
 
 	plan   *record.Plan
-	shares map[uint64]int // of plan
+	shares map[uint64]int // the number of shards that plan gives each worker, by ID
 
 	drained     map[string]bool // by node
 	unreachable map[string]bool // by node
-	reported    map[string]bool // the same according to the latest reports
-	reportedAt  time.Time       // since when
+	reported    map[string]bool // the unreachable nodes according to the latest reports
+	reportedAt  time.Time       // when reported last changed
 
 	drainWaits bool // see Standing
 	isDrained  bool
@@ -93,7 +94,7 @@ func (v *View) WithPlan(p *record.Plan) *View {
 	return &next
 }
 
-// withStandings completes a new view with what depends on the standings of all workers.
+// withStandings sets the fields of a new view that depend on the standings of all workers.
 func withStandings(v View) *View {
 	undrained := make(map[record.Standing]bool)
 	for _, w := range v.members {
@@ -112,8 +113,9 @@ func withStandings(v View) *View {
 // Standing returns how the planner treats a worker: the first that applies of drained, unreachable,
 // failing, untried and good.
 //
-// The drain of a worker that serves waits while there are other workers, and none of them is good. It
-// then keeps its shards, lends them for trials, and takes them back.
+// If a worker on a drained node has shards that run well, its drain is postponed while there are
+// undrained workers and none of them is good. Meanwhile the worker keeps its shards, lends them to
+// other workers for trials, and takes them back.
 func (v *View) Standing(w record.Member) record.Standing {
 	switch {
 	case v.drained[w.Node] && !(v.drainWaits && w.Serves && w.Compares && !w.Failing):
@@ -131,7 +133,8 @@ func (v *View) Standing(w record.Member) record.Standing {
 // Members returns all workers in the group, oldest first.
 func (v *View) Members() []record.Member { return v.members }
 
-// Oldest returns the member that plans, zero if there is none.
+// Oldest returns the oldest member, which is the planner, or the zero value if there are no
+// members.
 func (v *View) Oldest() record.Member {
 	if len(v.members) == 0 {
 		return record.Member{}
@@ -139,7 +142,8 @@ func (v *View) Oldest() record.Member {
 	return v.members[0]
 }
 
-// Plan returns the last plan that the worker has seen, nil if none. It stays when its planner has gone.
+// Plan returns the last plan that the worker has seen, or nil. The view keeps a plan after the
+// planner that made it has gone.
 func (v *View) Plan() *record.Plan { return v.plan }
 
 // IsPlanner reports whether this worker is the oldest.
@@ -148,11 +152,11 @@ func (v *View) IsPlanner() bool { return v.Oldest().ID == v.self }
 // IsDrained reports whether a drain keeps shards from this worker.
 func (v *View) IsDrained() bool { return v.isDrained }
 
-// IsUnreachable reports whether the others cannot call this worker's node.
+// IsUnreachable reports whether the other workers cannot call this worker's node.
 func (v *View) IsUnreachable() bool { return v.unreachable[v.node] }
 
-// PendingReports reports whether the members name other unreachable nodes than those in effect, and since
-// when they have named the same ones.
+// PendingReports reports whether the nodes that the members report as unreachable differ from the
+// nodes that the view treats as unreachable. since is when the reported nodes last changed.
 func (v *View) PendingReports() (since time.Time, ok bool) {
 	return v.reportedAt, !maps.Equal(v.reported, v.unreachable)
 }
@@ -170,17 +174,19 @@ func (v *View) Peers() (peers []rules.Peer) {
 	return peers
 }
 
-// HasProvenPeer reports whether a peer has loaded shards that run well.
+// HasProvenPeer reports whether one of the [View.Peers] has loaded shards that run well.
 func (v *View) HasProvenPeer() bool {
 	return v.anyPeer(func(w record.Member) bool { return w.Serves && !w.Failing && (w.Loads || w.Handles) })
 }
 
-// HasUndrainedPeer reports whether a peer could take over this worker's shards.
+// HasUndrainedPeer reports whether one of the [View.Peers] is not drained, and so could take over
+// this worker's shards.
 func (v *View) HasUndrainedPeer() bool {
 	return v.anyPeer(func(w record.Member) bool { return !v.drained[w.Node] })
 }
 
-// IsGoodPeerFor reports whether the worker with this ID is a good peer on which a shard has not failed.
+// IsGoodPeerFor reports whether the worker with this ID is one of the [View.Peers], is in good
+// standing, and has not failed with the shard at index.
 func (v *View) IsGoodPeerFor(id uint64, index int) bool {
 	return v.anyPeer(func(w record.Member) bool { return w.ID == id && v.isGood(w) && !w.Failed.Has(index) })
 }

@@ -16,8 +16,9 @@ func Earliest(times ...time.Time) (first time.Time) {
 	return first
 }
 
-// Extend allows for late nodes at the end of a time-out (S22). If the result is after now, the time-out
-// goes on, and the caller must ask again at that time: the allowance can change.
+// Extend returns the end of a time-out, extended by an allowance for nodes that are late because
+// they are busy (S22). If the result is after now, the time-out has not expired. The caller must
+// call Extend again at the returned time, because the allowance can change.
 func Extend(end time.Time, allowance time.Duration, now time.Time) time.Time {
 	if now.Before(end) {
 		return end
@@ -33,5 +34,5 @@ func upcoming(t, now time.Time) time.Time {
 	return time.Time{}
 }
 
-// hasCome reports whether it is t or later. The zero time never comes.
+// hasCome reports whether now is at or after t. It returns false if t is zero.
 func hasCome(t, now time.Time) bool { return !t.IsZero() && !now.Before(t) }

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// sameZone reports whether two workers can fail together. Those without a zone fail alone.
+// sameZone reports whether two workers are in the same zone, and so can fail together. A worker
+// without a zone shares a zone with no other worker.
 func sameZone(a, b candidate) bool { return a.zone != "" && a.zone == b.zone }
 
 // workersByZone returns the workers of each zone, in the order of the zones' names.

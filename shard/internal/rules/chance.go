@@ -8,31 +8,35 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// Workers also die for reasons other than their shards, and among many shards one is always unlucky.
-// So an accused shard, one with provenDeaths, is compared with a control group: the workers that
-// have died without an accused shard. Several shards that kill pass for random kills of each other
-// only until they are accused.
+// Workers also die for reasons other than their shards, and among many shards, some shard will be
+// on several dying workers by chance. So an accused shard is compared with a control group: the
+// workers that have died without an accused shard. A shard is accused after provenDeaths deaths in
+// which it was the worker's only suspect. If several shards kill their owners, the deaths that each
+// shard causes count in the control group only until that shard is accused.
 
 const (
-	// maxChance is how likely the deaths of a shard in quarantine may be by chance. It is small
-	// because every death tests many shards. A tenth of it costs about one more crash.
+	// maxChance is the highest probability of a coincidence at which a shard is quarantined for its
+	// owners' deaths. It is small because every death tests many shards. With a tenth of this
+	// value, a quarantine would take about one more crash.
 	maxChance = 1e-5
 
-	// minLife is the least time that counts between two deaths. A planner may see both at once.
+	// minLife is the least time that is assumed between two deaths, because a planner may see both
+	// deaths at once.
 	minLife = time.Second
 )
 
 // standsOut reports whether the owners of an accused shard die clearly faster than other workers.
-// That is always so if no others die.
+// It always returns true if no other workers die.
 func (j *shardJudge) standsOut(index int) bool {
 	own := j.Ledger.DeathsWith(index)
 	rate := j.controlRate(own[0].At)
 
-	// It may have been unlucky before it began to kill, so its latest deaths can suffice.
+	// The shard's early deaths may be coincidences from before it began to kill its owners. So it
+	// is enough if the latest deaths are unlikely.
 	var lived time.Duration
 	for i := len(own) - 1; i > 0; i-- {
 		life := own[i].At.Since(own[i-1].At)
-		if own[i].Proven { // it may have waited for its turn
+		if own[i].Proven { // the shard may have waited without an owner for part of that time
 			life = min(life, own[i].Lasted)
 		}
 		lived += max(life, minLife)
@@ -44,10 +48,12 @@ func (j *shardJudge) standsOut(index int) bool {
 	return false
 }
 
-// controlRate returns the deaths per second of a worker without an accused shard. Kills come in
-// waves, so it is the highest mean of the periods that reach back to from, or further.
+// controlRate returns the deaths per second of a worker without an accused shard. Workers die in
+// waves, so the result is the highest mean rate among the periods that end now and begin with a
+// death at or before the instant from.
 //
-// It includes one standard error. The count is small, and is lowest just when a shard is unlucky.
+// The rate includes one standard error. There are few deaths to count, and they are fewest just
+// when the accused shard was on many dying workers by chance.
 func (j *shardJudge) controlRate(from record.Instant) float64 {
 	var accused []int
 	for index := range j.Shards {
@@ -56,7 +62,8 @@ func (j *shardJudge) controlRate(from record.Instant) float64 {
 		}
 	}
 
-	// Until it is a suspect, a shard can also kill its successor. One plan then sees both deaths.
+	// Until a shard is a suspect, it has a successor, which it can kill too. The planner then
+	// records both deaths at the same instant, and neither belongs in the control group.
 	withSuccessor := make(map[record.Instant]bool)
 	for _, index := range accused {
 		own := j.Ledger.DeathsWith(index)
@@ -66,7 +73,9 @@ func (j *shardJudge) controlRate(from record.Instant) float64 {
 	}
 
 	var deaths, rate float64
-	latest := j.Ledger.Deaths[max(len(j.Ledger.Deaths)-MaxDeaths, 0):] // before these, closed ones are missing
+	// Older entries are incomplete: forgetDeaths has dropped the deaths that count against no
+	// shard.
+	latest := j.Ledger.Deaths[max(len(j.Ledger.Deaths)-MaxDeaths, 0):]
 	for i, d := range slices.Backward(latest) {
 		if !slices.ContainsFunc(accused, d.Shards.Has) && !withSuccessor[d.At] {
 			deaths++
@@ -78,7 +87,8 @@ func (j *shardJudge) controlRate(from record.Instant) float64 {
 	return rate / float64(max(j.Planned-1, 1))
 }
 
-// isUnlikely reports whether so many deaths are too many for a Poisson distribution with this mean.
+// isUnlikely reports whether this number of deaths is improbably high for a Poisson distribution
+// with this mean.
 func isUnlikely(deaths int, mean float64) bool {
 	n := float64(deaths)
 	return n > mean && math.Exp(-mean)*math.Pow(mean, n)/math.Gamma(n+1) <= maxChance

@@ -16,7 +16,7 @@ type deathRecord struct {
 	nodes          []string
 	last           record.Death
 	suspect        bool
-	clearing       time.Duration // how long it must run to be cleared
+	clearing       time.Duration // how long the shard must run to be cleared of its deaths
 }
 
 func (r deathRecord) isAccused() bool { return r.proven >= provenDeaths }
@@ -27,7 +27,8 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 			continue
 		}
 
-		if r.deaths++; r.deaths == 1 { // before that it may have run for months
+		// Ignore how long the shard lasted before its first death: it may have run well for months.
+		if r.deaths++; r.deaths == 1 {
 			d.Lasted = 0
 		} else {
 			r.clearing = min(max(2*d.Lasted, 2*r.last.Lasted, minClearing), Memory)
@@ -49,14 +50,14 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 	return r
 }
 
-// suspectsAmong returns those of the shards that are suspects or in quarantine.
+// suspectsAmong returns the given shards that are suspects or in quarantine.
 func (j *shardJudge) suspectsAmong(shards []int) []int {
 	return slices.DeleteFunc(slices.Clone(shards), func(i int) bool { return !j.deathsOf(i).suspect && !j.Ledger.IsQuarantined(i) })
 }
 
-// skipOutage keeps a time without workers, such as a loss of the quorum, from counting as time that
-// a shard took to kill its owner. It moves the earlier events forward by that time. The workers that
-// are back know how long it was.
+// skipOutage keeps an outage from counting as time that a shard took to kill its owner. An outage
+// is a period without workers, as after a loss of the quorum. skipOutage adds its length to the
+// times of earlier deaths and suspicions. The workers that have returned report that length.
 func (j *shardJudge) skipOutage() {
 	var absences []time.Duration
 	for _, w := range j.Workers {
@@ -78,14 +79,16 @@ func (j *shardJudge) skipOutage() {
 	}
 }
 
-// countDeaths adds the losses to the ledger. A worker that is back has only lost its session.
+// countDeaths adds the lost workers to the ledger as deaths. A worker that has returned had only
+// lost its session, so its death is removed.
 func (j *shardJudge) countDeaths() {
 	lives := func(run uint64) bool {
 		return slices.ContainsFunc(j.Workers, func(w record.Worker) bool { return w.Run == run })
 	}
 	j.Ledger.Deaths = slices.DeleteFunc(j.Ledger.Deaths, func(d record.Death) bool { return lives(d.Run) })
 
-	// Without a new plan, a shard can kill only its owner and its successor.
+	// Without a new plan, a shard can kill only its owner and its successor. So if a set of three
+	// or more workers loses all of them, no shard is to blame.
 	dead := slices.DeleteFunc(slices.Clone(j.Losses), func(l Loss) bool { return lives(l.FirstID()) })
 	if shared := len(dead) == j.Planned && j.Planned > 2; !shared {
 		for _, l := range dead {
@@ -94,8 +97,9 @@ func (j *shardJudge) countDeaths() {
 	}
 }
 
-// addDeath counts a death against the shards of a worker. If it had suspects, it spares those without
-// an earlier death, so that the search narrows. A trial in quarantine takes all the blame.
+// addDeath counts a death against the shards of a lost worker. If the worker had suspects, the
+// death does not count against shards that have no earlier death, so that the search narrows. If
+// the only suspect was a quarantined shard on trial, the death counts against that shard alone.
 func (j *shardJudge) addDeath(l Loss) {
 	suspects := j.suspectsAmong(l.Shards)
 	trial := len(suspects) == 1 && j.Ledger.IsQuarantined(suspects[0])
@@ -133,13 +137,14 @@ func (j *shardJudge) addDeath(l Loss) {
 		cause := fmt.Sprintf("its owners keep dying, the last on %s", l.Node)
 		t.Quarantine = record.Quarantine{Cause: cause, Kills: kills, Revision: j.Revision, Due: j.Now.Add(pause)}
 
-		// It explains its deaths, so they count against no other shard.
+		// The quarantined shard is taken as the cause of these deaths. Remove them, so that they
+		// count against no other shard.
 		j.Ledger.Deaths = slices.DeleteFunc(j.Ledger.Deaths, func(d record.Death) bool { return d.Shards.Has(index) })
 	}
 }
 
 // separate ends the trials of shards whose worker has died while they were tried together. From now
-// on each is tried alone.
+// on, each of these shards is tried alone.
 func (j *shardJudge) separate(shards []int) {
 	for _, index := range shards {
 		if t := j.Ledger.Find(index); t != nil && t.Quarantine.Together {
@@ -148,8 +153,9 @@ func (j *shardJudge) separate(shards []int) {
 	}
 }
 
-// forgetDeaths drops the oldest deaths, and all closed ones once workers have stopped dying. A closed
-// death never displaces an open one.
+// forgetDeaths limits the deaths in the ledger. A death is open while it counts against a shard,
+// and closed afterwards. The latest MaxDeaths open deaths always stay. A closed death stays only
+// while it is among the latest MaxDeaths of all deaths, and a worker has died within Memory.
 func (j *shardJudge) forgetDeaths() {
 	all, open := j.Ledger.Deaths, len(j.Ledger.OpenDeaths())
 	j.Ledger.Deaths = nil

@@ -12,7 +12,7 @@
 //   - A shard runs well once it has loaded, and has then lasted for [History.Proof].
 //   - A worker serves if at least one of its shards runs well. It is good if it is in good standing
 //     with the planner.
-//   - A strike is a failure that counts against a worker.
+//   - A strike is a failure that counts against a worker or a shard.
 //   - A trial is a single attempt that shows whether a failing worker or a quarantined shard has
 //     recovered.
 //
@@ -22,17 +22,17 @@
 // failure, up to 2 minutes.
 //
 // The failure is also a strike against the worker, unless the shard is to blame. The shard is to
-// blame if it is in quarantine, or has also failed on another worker that serves. If that turns out
-// later, the strike is withdrawn.
+// blame if it is in quarantine, or has also failed on another worker that serves. If the shard
+// turns out to be to blame later, the strike is withdrawn.
 //
 // A worker is failing after three strikes. One strike is enough if it comes from the worker's only
 // shard, and that shard had run for less than 30 s after loading. The worker is good again when all
 // strikes are withdrawn, or when one shard runs well.
 //
 // A failing worker pauses, and then asks for a trial, unless one of its shards is loading slowly.
-// The pause is 250 ms, and doubles with each failed trial, up to a minute. It also lasts at least
-// ten times as long as the failed load took, up to an hour. While no other worker is good, the
-// fault counts as shared: there are no pauses and no trials, and the worker forgets its earlier
+// The pause is 250 ms, and doubles with each failed trial, up to a minute. The pause also lasts at
+// least ten times as long as the failed load took, up to an hour. While no other worker is good,
+// the fault counts as shared: there are no pauses and no trials, and the worker forgets its earlier
 // pauses and comparisons with other workers.
 //
 // The node of a failing worker becomes unready if the worker has had a pause, and a shard that
@@ -45,8 +45,8 @@
 // A load is slow after the LoadTimeout or, without one, after 20 s. The worker then compares itself
 // with each good worker on which the shard has not failed. Such a worker is faster if it has loaded
 // the same shard in a tenth of the time that this load has taken so far, and has no slow load
-// itself. A worker of release 0.5.0 reports only its slowest load. If it serves, that time is used
-// instead, but at least 10 s.
+// itself. A worker of release 0.5.0 reports only the duration of its slowest load. If that worker
+// serves, the comparison uses this duration, or 10 s if the duration is shorter.
 //
 // The load is canceled if one of the compared workers has room for the shard, and either
 //
@@ -60,9 +60,9 @@
 //
 // # A shard whose owners die
 //
-// The loss of a worker counts as a death, unless the worker returns, or a set of three or more
-// workers loses all of them at once. A death normally counts against all shards of the worker. A
-// shard then passes through three stages:
+// The loss of a worker counts as a death, unless the worker returns, or the set has three or more
+// workers and loses all of them at once. A death normally counts against all shards of the worker.
+// A shard then passes through three stages:
 //
 //  1. It is a suspect after three deaths on at least two nodes, or after five deaths on one node.
 //     The planner divides the suspects of a death evenly among the workers, into at least two
@@ -70,56 +70,56 @@
 //  2. It is accused after two deaths in which it was the worker's only suspect, both before and
 //     after counting that death.
 //  3. It is quarantined at such a death if chance is an unlikely explanation. The planner measures
-//     how often workers die without an accused shard. Either none has died, or the probability of
-//     this shard's deaths at that rate is at most 1 in 100,000. Its deaths then no longer count
-//     against other shards.
+//     how often workers die without an accused shard. Chance is unlikely if no such worker has
+//     died, or if the probability of this shard's deaths at that rate is at most 1 in 100,000. The
+//     deaths of a quarantined shard no longer count against other shards.
 //
-// If a worker dies while it has a suspect, the death does not count against those of its shards
-// that have no earlier death. If its only suspect is a quarantined shard on trial, the death counts
-// against no other shard.
+// If a worker dies while it has a suspect, the death counts only against those of the worker's
+// shards that already have a death or are quarantined. If the worker's only suspect is a
+// quarantined shard on trial, the death counts against no other shard.
 //
 // A shard is cleared of its deaths when it has run long enough: twice as long as it lasted before
 // either of its last two deaths. That time is at least 5 s, and at most 15 minutes, or 30 s on a
 // single node. After only one death, the shard needs the maximum.
 //
-// A shard that is returning errors cannot run that long. If other shards return errors too, it is
-// cleared at once. Otherwise it is cleared when the same time, and at least 30 s, has passed since
-// the last death.
+// A shard that is returning errors cannot run that long. If other shards return errors too, the
+// shard is cleared at once. Otherwise it is cleared when the time that it would have to run, and at
+// least 30 s, has passed since its last death.
 //
 // # A shard that returns errors
 //
-// Errors count against a shard only while there is a healthy shard to compare it with. That shard
-// must have run for 2 s without a failure. It must also have started recently: no earlier than 2 s
-// before the first error. An older shard is enough if no second shard has begun to fail within 10
-// minutes of the first.
+// Errors count against a shard only while there is a healthy shard to compare it with. The healthy
+// shard must have run for 2 s without a failure. It must also have started recently: no earlier
+// than 2 s before the failing shard's first error. A healthy shard that started earlier is enough,
+// unless another shard has begun to fail within 10 minutes of the failing shard.
 //
 // No error counts while more than half of the shards fail, or while 32 shards fail. An error on a
 // failing worker counts only if that worker has served before, and no good worker has room.
 //
 // A shard is quarantined after three errors that count. The last of these attempts must begin at
-// least 30 s after the comparison began. The shard must have failed on two workers, if there are
-// two. Its errors are forgotten when it has run for twice as long as its longest failed attempt,
-// and for at least 5 s.
+// least 30 s after the comparison with a healthy shard began. The shard must have failed on two
+// workers, unless the set has only one. The shard's errors are forgotten when it has run for twice
+// as long as its longest failed attempt, and for at least 5 s.
 //
 // A failure may also mean that no shard can start, for example because a database is down. So all
-// moves are suspended while a failed shard has failed on two workers, or while a good worker with
-// room has yet to try it. Moves resume when that shard runs again or is quarantined, or when
-// another shard starts successfully. They also resume 5 minutes after the first error, unless 32
-// shards are failing.
+// moves are suspended while a shard has failed on two workers, or while a good worker with room has
+// yet to try a failed shard. Moves resume when the failed shard runs again or is quarantined, or
+// when another shard starts successfully. Moves also resume 5 minutes after the first error, unless
+// 32 shards are failing.
 //
 // # Quarantine
 //
 // A quarantined shard has no owner during a pause, and then gets a trial. After a death, the pause
 // is 15 s, and grows fourfold with each trial in which the owner dies. After an error, the pause is
-// a tenth of the time since the first error, and at least a minute. No pause exceeds an hour, and
-// Set.Retry ends it.
+// a tenth of the time since the first error, and at least a minute. No pause exceeds an hour.
+// Set.Retry ends a pause early.
 //
 // Trials run one after another, beginning with the shard that has been due longest. The next trial
 // waits at most a minute for the previous one. A trial ends the quarantine when it has lasted twice
 // as long as the shard took to fail, and at least 5 s.
 //
-// Shards that were quarantined only for errors get extra trials. When a worker joins, they are
-// tried there, because it may run a fixed version. When any quarantined shard recovers, they are
-// all tried together, on the worker that was chosen for that shard's trial. If that worker dies,
-// they pause for 15 s, and are then tried one at a time again.
+// Shards that were quarantined only for errors get extra trials. When a worker joins, these shards
+// are tried on the new worker, because it may run a fixed version. When any quarantined shard
+// recovers, they are all tried together, on the worker that was chosen for the recovered shard's
+// trial. If that worker dies, the shards pause for 15 s, and are then tried one at a time again.
 package rules

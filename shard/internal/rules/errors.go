@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// ErrLoadTimeout is the cause of a load that was given up. Package shard exports it.
+// ErrLoadTimeout is the cause with which a slow load is canceled. Package shard exports it.
 var ErrLoadTimeout = errors.New("shard: loading took too long")
 
-// maxErrorBytes limits an error in a record.
+// maxErrorBytes limits the length of an error's text in a worker's record.
 const maxErrorBytes = 600
 
 // FailurePrefix returns the beginning of each result of [DescribeFailure] for a shard.
 func FailurePrefix(index int) string { return fmt.Sprintf("shard %d: ", index) }
 
-// DescribeFailure returns an error as one line for a record. A long one loses its middle, because
-// the remedy comes last.
+// DescribeFailure returns an error as one line for a worker's record. It shortens a long text in
+// the middle, because the remedy comes last.
 func DescribeFailure(index int, err error) string {
 	text := strings.TrimPrefix(err.Error(), "shard: ")
 	text, _, _ = strings.Cut(text, "\ngoroutine ") // the log has the stack
@@ -28,7 +28,8 @@ func DescribeFailure(index int, err error) string {
 	return FailurePrefix(index) + strings.ToValidUTF8(text, "")
 }
 
-// NotLoaded returns the [ErrLoadTimeout] of a load that has taken so long.
+// NotLoaded returns an error that wraps [ErrLoadTimeout], for a load that has not finished after
+// elapsed.
 func NotLoaded(elapsed time.Duration) error {
 	return fmt.Errorf("%w: its function has not called Handle or Draining within %v", ErrLoadTimeout, elapsed.Round(time.Millisecond))
 }

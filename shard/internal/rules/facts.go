@@ -10,27 +10,28 @@ import (
 // Facts are what a worker knows when it applies the rules.
 type Facts struct {
 	Now         time.Time
-	Client      bool          // it works for a client
+	Client      bool          // the worker belongs to a client
 	LoadTimeout time.Duration // 0 for none
 
 	Results       []Result              // since the last call, oldest first
-	Slow          map[int]time.Duration // how long its slow loads have taken, by index
-	Runs          bool                  // it has a shard that runs well
+	Slow          map[int]time.Duration // how long each slow load has taken so far, by shard index
+	Runs          bool                  // the worker has a shard that runs well
 	RunsElsewhere bool                  // a shard of History.Comparison runs well on a good worker
 	Others        []Peer                // the other workers that want shards
-	Ledger        record.Ledger         // of the plan that it follows
+	Ledger        record.Ledger         // from the plan that the worker follows
 }
 
-// Result is the end of a worker's attempt to run a shard: it has failed, or has begun to run well.
+// Result is the outcome of a worker's attempt to run a shard: the shard has failed, or has begun to
+// run well.
 type Result struct {
 	Index   int
 	Began   record.Instant
-	Loading time.Duration // until it had loaded or failed
-	Served  time.Duration // from then until it failed; 0 if it has not loaded
+	Loading time.Duration // from the start until the shard had loaded or failed
+	Served  time.Duration // from the end of the load until the failure; 0 if it has not loaded
 
-	Err   string // "" if it runs well
-	Hung  bool   // it has not loaded in time
-	Alone bool   // the worker has no other shard that may run
+	Err   string // "" if the shard runs well
+	Hung  bool   // the shard has not loaded in time
+	Alone bool   // the worker has no other active shard or, if Hung, none that runs well
 }
 
 // Peer is another worker.
@@ -48,7 +49,7 @@ type SetFacts struct {
 
 	Shards  []ShardFacts    // by index
 	Workers []record.Worker // each with its Run
-	Vacant  []uint64        // the Run of each good worker that runs fewer shards than it may
+	Vacant  []uint64        // the Run of each good worker that has room for another shard
 	Losses  []Loss          // since the last plan
 	Planned int             // the number of workers in the last plan
 	Retries map[int]uint64  // the revisions of the calls of Retry, by index
@@ -56,12 +57,14 @@ type SetFacts struct {
 
 // ShardFacts describe the owner of a shard.
 type ShardFacts struct {
-	Since  record.Instant // its function has begun; 0 until it has loaded or is slow
+	Since  record.Instant // when the function started; 0 until the shard has loaded or is slow
 	Loaded bool
 }
 
-// FactsOf describes the shard that has this owner. loadsSignaled says that the functions of the set are
-// known to call Handle or Draining. Otherwise one that is still loading may just be at work.
+// FactsOf returns the facts of a shard, given the record of its owner. loadsSignaled is true if the
+// set's functions are known to call Handle or Draining when they have loaded. If it is false, a
+// shard that is reported as loading counts as loaded, because its function may be working normally
+// without ever making those calls.
 func FactsOf(o record.Owner, loadsSignaled bool) ShardFacts {
 	return ShardFacts{Since: o.Since, Loaded: o.Since > 0 && o.Draining == 0 && !(o.Loading && loadsSignaled)}
 }
@@ -75,8 +78,8 @@ type Loss struct {
 // WorkerVerdict says what a worker must report and do.
 type WorkerVerdict struct {
 	Report  record.FailureReport
-	Unready bool      // its node must fail the readiness check
-	Cancel  []int     // the loads to give up
+	Unready bool      // the worker's node must fail the readiness check
+	Cancel  []int     // the indexes of the shards whose loads must be canceled
 	Changes time.Time // when to judge again without new facts; zero for never
 }
 
@@ -85,20 +88,25 @@ type ShardVerdict struct {
 	Ledger   record.Ledger
 	Suspects []Suspect     // in the order in which they get a worker
 	Withheld record.Bitmap // the shards that get no owner
-	Hold     bool          // a shard that moves may not start again, so those that run stay
+
+	// Hold suspends moves. Running shards stay with their owners, because a fault that all workers
+	// share might keep them from starting elsewhere.
+	Hold bool
 }
 
-// Suspect is a shard that runs apart from other suspects.
+// Suspect is a shard that is suspected of killing its owners, or is on trial in quarantine. It runs
+// apart from other suspects.
 type Suspect struct {
 	Index int
-	Limit int      // of the suspects on its worker, including itself
-	Waits bool     // it gets no owner rather than exceed the limit
-	Trial bool     // it is in quarantine
-	On    uint64   // the Run of the worker that should try it; 0 for any
-	Avoid []string // the nodes that have died with it
+	Limit int      // the most suspects that its worker may have, including this shard
+	Waits bool     // the shard gets no owner rather than exceed Limit
+	Trial bool     // the shard is in quarantine, and on trial
+	On    uint64   // the Run of the worker that should try the shard; 0 for any
+	Avoid []string // the nodes on which the shard's owners have died
 }
 
-// Apart returns the shards that get no successor, so that only a plan starts them.
+// Apart returns the suspects and the withheld shards. They get no successor, so that only a new
+// plan can start them on another worker.
 func (v ShardVerdict) Apart() record.Bitmap {
 	apart := slices.Clone(v.Withheld)
 	for _, s := range v.Suspects {

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// flapMemory is how long after its last loss a node is forgiven.
+	// flapMemory is how long the losses of a node are remembered after the latest loss.
 	flapMemory = 5 * time.Minute
-	// The delays of a node that returns after its second and further losses.
+	// The limits of the delay for a worker on a node that has lost two or more workers; see Delay.
 	minFlapDelay, maxFlapDelay = 2 * time.Second, time.Minute
 )
 
-// Flaps counts, by node, the workers that were lost without leaving. Every worker counts, so that a
-// new planner knows them too.
+// Flaps counts, by node, the workers that were lost without leaving. Every worker keeps these
+// counts, so that it has them if it becomes the planner.
 type Flaps map[string]flap
 
 type flap struct {
@@ -29,9 +29,9 @@ func (f Flaps) Add(node string, now time.Time) {
 	f[node] = flap{losses: f[node].losses + 1, last: now}
 }
 
-// Delay returns how long a worker that joins on a node at this time must stay before it gets shards:
-// 0 after one loss, 2 s after the second, and then twice as long each time, up to a minute. Five
-// minutes without a loss reset that.
+// Delay returns how long a worker that joins on a node at this time must stay before it gets
+// shards: 0 after one loss, 2 s after the second, and then twice as long each time, up to a minute.
+// After five minutes without a loss, the delay is 0 again.
 func (f Flaps) Delay(node string, joined time.Time) time.Duration {
 	known := f[node]
 	if known.losses < 2 || joined.Sub(known.last) > flapMemory {

@@ -10,8 +10,9 @@ import (
 const (
 	// probesToReport is how many checks must fail in a row before a node is reported.
 	probesToReport = 2
-	// probesToKeep is how many failures show that a node is down for long, or flaps. With fewer, one
-	// success withdraws the report, so that no shards move after a short outage.
+	// probesToKeep is how many failed checks show that a node has been down for long, or keeps
+	// going down. After fewer failures, one successful check withdraws the report, so that no
+	// shards move after a short outage.
 	probesToKeep = 4
 	// probesToClear is how many checks must succeed in a row before the failures are forgotten.
 	probesToClear = 4
@@ -22,7 +23,7 @@ const (
 // Probes has the results of a worker's checks of other nodes. The zero value has none.
 type Probes struct {
 	nodes    map[string]probed
-	isolated int // rounds in a row in which it has reached no node
+	isolated int // consecutive rounds in which the worker has reached no node
 }
 
 // probed is a node whose last checks have not all succeeded.
@@ -46,10 +47,13 @@ func (p probed) isReported() bool {
 	return p.failures >= probesToKeep || p.failures >= probesToReport && p.successes == 0
 }
 
-// Add takes the results of a round of checks. If it has reached no node, the fault is probably this
-// node's own. Then the round counts only against the nodes that other workers report too.
+// Add records the results of a round of checks. If the round has reached no node, the fault is
+// probably this node's own. Then the round counts only against the nodes that other workers report
+// too.
 func (p *Probes) Add(targets []string, reached map[string]bool, others []Peer) {
-	// Once all other nodes are targets, those beyond the neighbors take the place of witnesses.
+	// Witnesses are extra nodes that the caller checks when no target answers; they appear only in
+	// reached. If all other nodes are targets already, the targets beyond the first probedNeighbors
+	// serve as witnesses.
 	hasWitness := len(reached) > min(len(targets), probedNeighbors)
 	if hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true) {
 		p.isolated++
@@ -70,8 +74,9 @@ func (p *Probes) Add(targets []string, reached map[string]bool, others []Peer) {
 	p.nodes = nodes
 }
 
-// Report returns the nodes that this worker cannot call, sorted, and whether it can call none. It names
-// a node after two failed checks in a row. One success ends that or, after four failures, four in a row.
+// Report returns the nodes that this worker cannot call, sorted, and whether it can call no node. A
+// node is reported after two consecutive failed checks. One successful check withdraws the report.
+// After four failed checks, that takes four consecutive successful checks.
 func (p *Probes) Report() (unreached []string, isolated bool) {
 	for node, state := range p.nodes {
 		if state.isReported() {
@@ -86,7 +91,8 @@ func (p *Probes) Report() (unreached []string, isolated bool) {
 	return unreached, false
 }
 
-// ProbeTargets returns the nodes that a worker on self checks. A set that takes no calls has none.
+// ProbeTargets returns the nodes that a worker on the node self checks. It returns nil if the set
+// takes no calls.
 func ProbeTargets(self string, workers []record.Worker) (targets []string) {
 	if !slices.ContainsFunc(workers, func(w record.Worker) bool { return w.Handles }) {
 		return nil
@@ -114,7 +120,7 @@ func ProbeTargets(self string, workers []record.Worker) (targets []string) {
 }
 
 // UnreachableNodes returns the nodes that more than half of the other nodes cannot call. Nodes that
-// check nothing, or reach none, have no say.
+// make no checks, or reach no other node, are not counted.
 func UnreachableNodes(workers []record.Worker) map[string]bool {
 	reporters, judges := make(map[string]map[string]bool), make(map[string]bool)
 	for _, w := range workers {

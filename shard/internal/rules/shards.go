@@ -11,37 +11,42 @@ import (
 )
 
 const (
-	// A shard is a suspect after suspectDeaths of its owners on different nodes, or after loneDeaths
-	// on one. It is accused after provenDeaths as the only suspect, and quarantined if it then
-	// stands out from other deaths: see standsOut.
+	// A shard is a suspect after suspectDeaths deaths of its owners on at least two nodes, or after
+	// loneDeaths deaths on one node. It is accused after provenDeaths deaths in which it was the
+	// only suspect. An accused shard is quarantined if its owners die clearly faster than other
+	// workers; see standsOut.
 	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
 
-	// A shard is cleared when it has run twice as long as it took to fail, and at least minClearing.
-	// A suspect waits for its turn only if that is at most maxTurn.
+	// A shard is cleared when it has run twice as long as it took to fail, and at least
+	// minClearing. A suspect can be left without an owner, while other suspects run, only if its
+	// time to be cleared is at most maxTurn. A trial also delays the next trial by at most maxTurn.
 	minClearing, maxTurn = 5 * time.Second, time.Minute
 
-	// failingTime is how long a shard must keep failing after another has started well. A shard that
-	// fails alone also keeps its deaths for at least that long.
+	// failingTime is how long a shard must keep failing, after another shard has started well,
+	// before it is quarantined. If only one shard returns errors, the deaths of its owners also
+	// count against it for at least failingTime.
 	failingTime = 30 * time.Second
 	// startSlack is how far apart two shards may start and still be compared.
 	startSlack = 2 * time.Second
-	// holdTime is how long no shard moves after a failure that may be shared.
+	// holdTime is how long no shard moves after a failure whose cause all workers may share.
 	holdTime = 5 * time.Minute
 
-	// The pause of a shard in quarantine. After deaths it grows fourfold from minDeathPause. Errors
-	// harm no other shard, so after those it is a tenth of the time in quarantine.
+	// The limits of the pause of a shard in quarantine. After deaths, the pause grows fourfold from
+	// minDeathPause. Errors harm no other shard, so after errors the pause is only a tenth of the
+	// time since the first error.
 	minDeathPause, minErrorPause, maxQuarantinePause = 15 * time.Second, time.Minute, time.Hour
 
-	// A ledger has at most so many open deaths, as many closed ones, and so many shards with errors.
+	// A ledger has at most MaxDeaths deaths that count against a shard, MaxDeaths deaths that no
+	// longer do, and maxTroubles shards with errors.
 	MaxDeaths, maxTroubles = 32, 32
 )
 
 // shardJudge is the state of JudgeShards. It changes its own copy of the ledger.
 type shardJudge struct {
 	SetFacts
-	failed  record.Bitmap  // on any worker
+	failed  record.Bitmap  // the shards that have failed on any worker
 	started record.Instant // the latest start of a shard that runs well; 0 for none
-	oneNode bool           // has all workers, and has had all deaths
+	oneNode bool           // all workers, and all deaths that still count, are on one node
 }
 
 // JudgeShards returns the verdict on the shards of a set, with the next ledger. It does not modify f.
@@ -52,7 +57,8 @@ func JudgeShards(f SetFacts) ShardVerdict {
 		j.Ledger.Deaths[i].Shards = slices.Clone(d.Shards)
 	}
 
-	for i, t := range j.Ledger.Troubles { // the time may have stepped back since a trial has begun (S17)
+	// The agreed time may have stepped back after a trial began (S17).
+	for i, t := range j.Ledger.Troubles {
 		j.Ledger.Troubles[i].Quarantine.Trial = min(t.Quarantine.Trial, j.Now)
 	}
 
@@ -76,7 +82,8 @@ func JudgeShards(f SetFacts) ShardVerdict {
 	return j.verdict()
 }
 
-// open returns the trouble of a shard, which it adds if there is none.
+// open returns the ledger's entry for a failing or quarantined shard. It adds the entry if there is
+// none.
 func (j *shardJudge) open(index int, began record.Instant) *record.Trouble {
 	if j.Ledger.Find(index) == nil {
 		j.Ledger.Troubles = append(j.Ledger.Troubles, record.Trouble{Index: index, Began: began})
@@ -84,7 +91,8 @@ func (j *shardJudge) open(index int, began record.Instant) *record.Trouble {
 	return j.Ledger.Find(index)
 }
 
-// countErrors adds the failures that the workers report. It sees each of them several times.
+// countErrors adds the failures that the workers report to the ledger. The same failure appears in
+// the reports of several calls, and must count only once.
 func (j *shardJudge) countErrors() {
 	for _, w := range j.Workers {
 		for _, a := range w.Recent {
@@ -110,8 +118,9 @@ func (j *shardJudge) countErrors() {
 	}
 }
 
-// compare notes the shards that fail while others start well. If none starts, it is enough that the
-// others run, and that no second shard has begun to fail at about the same time.
+// compare marks the shards that fail while other shards start well. If no shard has started since
+// the failures began, it is enough that another shard runs well, and that no second shard has begun
+// to fail at about the same time.
 func (j *shardJudge) compare() {
 	for index, s := range j.Shards {
 		if s.Since > j.started && j.hasRun(index, startSlack) && !j.failed.Has(index) && j.Ledger.Find(index) == nil {
@@ -133,7 +142,7 @@ func (j *shardJudge) compare() {
 	}
 }
 
-// othersStart reports whether another shard has started well since one has begun to fail.
+// othersStart reports whether another shard has started well after the shard of t began to fail.
 func (j *shardJudge) othersStart(t record.Trouble) bool {
 	return j.started > 0 && j.started.Add(startSlack) >= t.Began
 }
@@ -166,7 +175,8 @@ func (j *shardJudge) strike(t *record.Trouble, a record.FailedAttempt, w record.
 	t.Last, t.Quarantine = a.Began, record.Quarantine{Cause: cause, Revision: j.Revision, Due: j.Now.Add(pause), Newest: newest}
 }
 
-// newestWorker returns the Run of the last one to join among the workers that can try a shard, or 0.
+// newestWorker returns the Run of the newest good worker that has room for a shard, or 0 if there
+// is no such worker.
 func (j *shardJudge) newestWorker() (run uint64) {
 	for _, vacant := range j.Vacant {
 		run = max(run, vacant)
@@ -174,14 +184,15 @@ func (j *shardJudge) newestWorker() (run uint64) {
 	return run
 }
 
-// isCredible reports whether a failure on w says something about the shard. A worker is failing as
-// soon as its only shard fails, so it also counts if it has worked and the good workers are full.
+// isCredible reports whether a failure on w is evidence against the shard. Normally w must not be
+// failing. But a worker is failing as soon as its only shard fails. So the failure also counts if w
+// has run a shard well before, and no good worker has room.
 func (j *shardJudge) isCredible(w record.Worker) bool {
 	return !w.Failing || w.Worked && len(j.Vacant) == 0
 }
 
-// mayBeShared reports whether the failure of a shard may mean that none can start: it has failed on
-// two workers, or a second one has yet to try it.
+// mayBeShared reports whether the failure of a shard may mean that no shard can start. That is
+// possible if the shard has failed on two workers, or a good worker with room has yet to try it.
 func (j *shardJudge) mayBeShared(t record.Trouble) bool {
 	pending := slices.ContainsFunc(j.Vacant, func(run uint64) bool { return !slices.Contains(t.Runs, run) })
 	return (len(t.Runs) > 1 || pending) && !j.othersStart(t) && !j.hasRun(t.Index, 2*t.Lasted)
@@ -194,8 +205,10 @@ func (j *shardJudge) hasRun(index int, d time.Duration) bool {
 
 // clearShards forgets the failures and deaths of the shards that run well.
 //
-// A shard that fails cannot show that. If others fail too, as without a database, its error clears it
-// of deaths. Alone, it may kill in its next attempt, and keeps them as long as it would have to run.
+// A shard that returns errors cannot run long enough to be cleared of its deaths. If other shards
+// return errors too, as when a database is down, the shard is cleared at once. If it is the only
+// shard with errors, its next attempt may kill the owner again. So its deaths count for as long as
+// it would have to run, and at least failingTime.
 func (j *shardJudge) clearShards() {
 	var cleared record.Bitmap
 	severalFail := len(slices.Collect(j.failed.All())) > 1
@@ -223,15 +236,18 @@ func (j *shardJudge) clearShards() {
 		return runs
 	})
 
-	for i, t := range j.Ledger.Troubles { // the others may have had the same cause
+	// If a shard has recovered, try the others that were quarantined only for errors. Their errors
+	// may have had the same cause.
+	for i, t := range j.Ledger.Troubles {
 		if q := &j.Ledger.Troubles[i].Quarantine; recovered != nil && t.IsQuarantined() && q.Kills == 0 && q.Trial == 0 {
 			q.Due, q.Trial, q.On, q.Together = min(q.Due, j.Now), j.Now, recovered.On, true
 		}
 	}
 }
 
-// beginTrial tries the shard in quarantine that has been due longest, unless another has its turn.
-// A worker that has joined may have a fix, so it tries each shard that has killed none.
+// beginTrial starts the trial of the quarantined shard that has been due longest, unless another
+// trial began less than maxTurn ago. A newly joined worker may run a fixed version, so each shard
+// that has killed no worker becomes due for a trial on the new worker.
 func (j *shardJudge) beginTrial() {
 	var next *record.Quarantine
 	busy, newest := false, j.newestWorker()
@@ -259,7 +275,8 @@ func (j *shardJudge) verdict() (v ShardVerdict) {
 	v.Ledger.Deaths = append(v.Ledger.Deaths, j.Ledger.Deaths...) // nil if it is empty
 	v.Ledger.Troubles = append(v.Ledger.Troubles, j.Ledger.Troubles...)
 
-	// The suspects of a death are divided among the workers, so each further death leaves fewer.
+	// The suspects of a death are divided among the workers, so each further death leaves fewer
+	// suspects.
 	parts := max(len(j.Workers), 2)
 	for index := range j.Shards {
 		if r := j.deathsOf(index); r.suspect {

@@ -10,18 +10,21 @@ import (
 )
 
 const (
-	// maxStrikes is how many shards in a row must fail on a worker that runs others, and how often
-	// a shard must fail before its quarantine.
+	// maxStrikes is how many different shards must fail in a row before a worker that has several
+	// shards is failing. It is also how many errors must count against a shard before the shard is
+	// quarantined.
 	maxStrikes = 3
 
-	// A shard runs well when it has served twice as long as those that failed, within these bounds.
+	// The limits of History.Proof. A shard runs well when it has served twice as long as any failed
+	// shard on this worker had served.
 	minProof, maxProof = 500 * time.Millisecond, 30 * time.Second
 
-	// maxHold is how long calls wait at most for a shard on a failing worker to prove itself.
+	// maxHold is the longest time that calls wait for a shard on a failing worker to run well.
 	maxHold = 2 * time.Second
 
-	// The pauses before a failing worker is tried again. Calls wait while a trial loads, so a pause
-	// also lasts pausePerLoad times the load that has failed, up to maxLoadPause.
+	// The limits of the pause before a failing worker is tried again. Calls wait while the shard of
+	// a trial loads, so a pause also lasts at least pausePerLoad times as long as the failed load
+	// took, up to maxLoadPause.
 	minTrialPause, maxTrialPause = 250 * time.Millisecond, time.Minute
 	pausePerLoad, maxLoadPause   = 10, time.Hour
 
@@ -35,7 +38,7 @@ const (
 	// Memory is how long a failure or a death is remembered.
 	Memory = 15 * time.Minute
 
-	// A record has the details of at most so many failures, and of so many loads.
+	// A worker's record has the details of at most maxRecent failures and maxTook loads.
 	maxRecent, maxTook = 16, 64
 )
 
@@ -43,30 +46,31 @@ const (
 type History struct {
 	strikes map[int]time.Time // by index
 	failing bool
-	// onset is minProof before the worker became failing. Only later strikes are compared: the shard
-	// of an earlier one may have loaded elsewhere before a fault that all workers share.
+	// onset is minProof before the worker became failing. Comparison returns only shards with a
+	// later strike. A shard with an earlier strike may run well elsewhere only because it loaded
+	// there before a fault that all workers share began.
 	onset   time.Time
-	outdone bool // a compared shard has run well elsewhere
+	outdone bool // a shard that failed or was slow here has run well on another worker
 
-	pauses  int       // in a row, while there was a good worker
+	pauses  int       // consecutive pauses before trials, while another worker was good
 	trial   int       // numbers the trials
 	trialAt time.Time // when the pause ends
 
 	failed   map[int]failedShard    // by index
 	recent   []record.FailedAttempt // oldest first
-	last     Result                 // that has failed
+	last     Result                 // the latest failure
 	lastTime time.Time
-	longest  time.Duration // that a shard has served before it failed
+	longest  time.Duration // the longest time that a shard has served before it failed
 
 	worked bool                  // a shard has run well
-	took   map[int]time.Duration // to load, for the shards whose last attempt has run well
+	took   map[int]time.Duration // load times of the shards whose last attempt has run well
 	struck map[int]bool          // the slow loads that have counted as a strike
 }
 
 // failedShard is a shard whose last attempt on this worker has failed.
 type failedShard struct {
 	times int
-	until time.Time // it avoids the worker
+	until time.Time // the shard is kept away from the worker until this time
 }
 
 // Judge adds the facts to the history, and returns the verdict on the worker.
@@ -93,7 +97,8 @@ func (h *History) Judge(f Facts) (v WorkerVerdict) {
 	}
 	h.outdone = h.AwaitsComparison() && f.RunsElsewhere || h.outdone && h.failing && h.pauses > 0
 
-	// A new release must stop its roll-out however far that has come.
+	// A worker that has never run a shard well becomes unready even if most workers are failing. It
+	// may run a broken release, whose roll-out must stop however many workers have been updated.
 	v.Unready = h.outdone && !f.Runs && !f.Client && !(h.worked && f.mostFail())
 	v.Report, v.Changes = h.report(f)
 	return v
@@ -103,13 +108,14 @@ func (f Facts) hasGoodWorker() bool {
 	return slices.ContainsFunc(f.Others, func(w Peer) bool { return w.Good })
 }
 
-// failsElsewhere reports whether a shard is in quarantine, or has failed on a worker that runs
-// others well.
+// failsElsewhere reports whether a shard is in quarantine, or has failed on another worker that
+// runs other shards well.
 func (f Facts) failsElsewhere(index int) bool {
 	return f.Ledger.IsQuarantined(index) || slices.ContainsFunc(f.Others, func(w Peer) bool { return w.Serves && w.Failed.Has(index) })
 }
 
-// mostFail reports whether more than half of the workers are failing, if this one is.
+// mostFail reports whether more than half of the workers are failing. It counts this worker as
+// failing.
 func (f Facts) mostFail() bool {
 	failing := 1
 	for _, w := range f.Others {
@@ -123,8 +129,9 @@ func (f Facts) mostFail() bool {
 // AwaitsComparison reports whether Facts.RunsElsewhere can change the verdict.
 func (h *History) AwaitsComparison() bool { return h.failing && h.pauses > 0 && !h.outdone }
 
-// Comparison returns the shards whose success elsewhere would show that the fault is this worker's, and
-// how long one of them must have had its owner for that.
+// Comparison returns the shards whose success on another worker would show that the fault is this
+// worker's. lasted is how long such a shard must have run on the other worker to count as a
+// success.
 func (h *History) Comparison() (shards []int, lasted time.Duration) {
 	for index, struck := range h.strikes {
 		if struck.After(h.onset) {
@@ -144,7 +151,8 @@ func (h *History) HasWorked() bool { return h.worked }
 // IsFailing reports whether the worker's shards keep failing.
 func (h *History) IsFailing() bool { return h.failing }
 
-// HasPaused reports whether the worker has had to wait for a trial, since there is a good one.
+// HasPaused reports whether the worker has had to pause before a trial. Pauses count only while
+// another worker is good.
 func (h *History) HasPaused() bool { return h.pauses > 0 }
 
 func (h *History) succeed(r Result) {
@@ -191,15 +199,16 @@ func (h *History) avoid(r Result, now time.Time) {
 	if r.Served < maxProof {
 		a := record.FailedAttempt{Index: r.Index, Began: r.Began}
 		if r.Served > 0 {
-			a.Lasted = (r.Loading + r.Served).Truncate(minProof) + minProof // seldom changes
+			// Round up, so that the report seldom changes.
+			a.Lasted = (r.Loading + r.Served).Truncate(minProof) + minProof
 		}
 		h.recent = append(slices.DeleteFunc(h.recent, func(old record.FailedAttempt) bool { return old.Index == r.Index }), a)
 		h.recent = h.recent[max(len(h.recent)-maxRecent, 0):]
 	}
 }
 
-// judgeLoads returns the slow loads to cancel. One that goes on is a strike if it exceeds the
-// LoadTimeout, or if a worker that runs shards well was much faster.
+// judgeLoads returns the slow loads to cancel. A slow load that is not canceled counts as a strike
+// if it exceeds the LoadTimeout, or if a worker that runs shards well loaded the shard much faster.
 func (h *History) judgeLoads(f Facts) (cancel []int) {
 	maps.DeleteFunc(h.struck, func(index int, _ bool) bool { return f.Slow[index] == 0 })
 
@@ -227,7 +236,8 @@ func (h *History) judgeLoads(f Facts) (cancel []int) {
 	return cancel
 }
 
-// isFaster reports whether w has loaded a shard in a small part of elapsed, and has no slow load now.
+// isFaster reports whether w has loaded a shard within elapsed/fasterFactor, and has no slow load
+// now.
 func (w Peer) isFaster(index int, elapsed time.Duration) bool {
 	took, known := w.Took[index]
 	if !w.Compares { // release 0.5.0 reports only its slowest load
@@ -236,15 +246,16 @@ func (w Peer) isFaster(index int, elapsed time.Duration) bool {
 	return known && !w.Late && took <= elapsed/fasterFactor
 }
 
-// Proof returns how long a shard must last after loading to run well: twice as long as those that have
-// failed, from 500 ms to 30 s.
+// Proof returns how long a shard must last after loading to run well: twice as long as any failed
+// shard on this worker had lasted after loading. The result is between 500 ms and 30 s.
 func (h *History) Proof() time.Duration { return min(max(2*h.longest, minProof), maxProof) }
 
 // FailsAtOnce reports whether the next shard is likely to load and then fail before it runs well.
-// Calls should wait for that instead of failing with it.
+// Calls should then wait until the shard runs well or fails, so that they do not fail with it.
 func (h *History) FailsAtOnce() bool { return h.failing && h.last.Served > 0 && h.Proof() <= maxHold }
 
-// report returns what the other workers must know, and when that changes by itself; zero for never.
+// report returns the report for the other workers. changes is when the report changes even without
+// new facts, or zero for never.
 func (h *History) report(f Facts) (r record.FailureReport, changes time.Time) {
 	pending := func(t time.Time) bool {
 		if f.Now.Before(t) && (changes.IsZero() || t.Before(changes)) {
@@ -282,7 +293,7 @@ func (h *History) report(f Facts) (r record.FailureReport, changes time.Time) {
 	return r, changes
 }
 
-// tookFor returns how long this worker has taken to load the shards that are slow on others.
+// tookFor returns how long this worker has taken to load the shards that are slow on other workers.
 func (h *History) tookFor(others []Peer) map[int]time.Duration {
 	times := make(map[int]time.Duration)
 	for _, w := range others {
