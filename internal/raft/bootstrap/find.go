@@ -26,8 +26,8 @@ type finding struct {
 	state State
 	// seen is the next value of Identity.Seen.
 	seen string
-	// doubts records, by cluster ID, why a cluster may not be this node's. The next round starts
-	// with these doubts.
+	// doubts records, by cluster ID, the reasons to suspect that a cluster is not this node's. The
+	// next round starts with these doubts.
 	doubts map[string]doubt
 	// rivals has the addresses of other empty nodes that could form a cluster; see rivals.go.
 	rivals map[string]string
@@ -63,8 +63,8 @@ func (r round) find() finding {
 	}
 
 	// A cluster that answers at an address from the peers list or from Join takes precedence. Other
-	// clusters may be left over from before a restore. They block the join only if two live nodes
-	// have the same name.
+	// clusters may be left over from before a restore. Such a cluster blocks the join only if one
+	// of its members has the same name as another live node.
 	best := bestAnswered(trusted)
 	if len(best) > 0 && best[0].source() <= Named {
 		contested = slices.DeleteFunc(contested, func(c *claim) bool { return len(r.twins(c)) == 0 })
@@ -88,8 +88,9 @@ func (r round) find() finding {
 	return f
 }
 
-// note updates f.seen, the cluster that this node has met and that keeps it from forming another.
-// It forgets a cluster that has turned out not to be this node's.
+// note updates f.seen, the ID of a cluster that this node has met. While f.seen is set, this node
+// does not form a new cluster. note clears f.seen if that cluster has turned out not to be this
+// node's.
 func (f *finding) note(c *claim, d doubt) {
 	switch another := d.twin || d.foreign; {
 	case another && f.seen == c.clusterID:
@@ -116,11 +117,11 @@ func bestAnswered(claims []*claim) []*claim {
 	return nil
 }
 
-// maxReasons bounds the peers that a contradiction names for each cluster.
+// maxReasons is the most peers that contradiction lists for each cluster.
 const maxReasons = 5
 
-// contradiction returns the state for clusters that expect this node as a member, but do not match
-// its peers list.
+// contradiction returns the state of a node that clusters expect as a member, although these
+// clusters do not match the node's peers list.
 func (r round) contradiction(claims []*claim, doubts map[string]doubt) State {
 	s := State{Phase: Waiting}
 	for _, c := range claims {
@@ -152,8 +153,8 @@ func conflict(claims []*claim) State {
 	return s
 }
 
-// withoutMember returns the state for a node that may only join an existing cluster, while no
-// member answers.
+// withoutMember returns the state of a node that is not allowed to form a cluster, and has had no
+// answer from a member of an existing cluster.
 func (r round) withoutMember(seen string) State {
 	s := State{Phase: Joining, ClusterID: seen}
 	errs := r.failures()
@@ -179,8 +180,8 @@ func (r round) withoutMember(seen string) State {
 	return s
 }
 
-// failures returns, by name, why peers and contacts have not answered. It leaves out nodes that
-// this node knows only because they have dialled it.
+// failures returns, by name, why peers and contacts have not answered. It leaves out contacts that
+// are known only because they have dialled this node.
 func (r round) failures() map[string]error {
 	errs := make(map[string]error)
 	for _, e := range r.contacts {
@@ -216,8 +217,9 @@ func (r round) objections(unanswered []*claim) (all []Wait) {
 // has asked all listed peers. It returns the nodes to wait for:
 //
 //   - nodes that run release 0.2.0, or know of a cluster;
-//   - if this node is the only voter, also peers that are silent, or whose lists lead to another
-//     node with this node's name. Any of those may be the voter of an existing cluster by now.
+//   - if this node is the only voter, also peers that are silent, and peers whose lists give this
+//     node's name to another node. A silent peer, or that other node, might be the voter of an
+//     existing cluster by now.
 func (r round) lastObjections() (all []Wait) {
 	errs := r.failures()
 	for _, name := range slices.Sorted(maps.Keys(errs)) {
@@ -255,15 +257,15 @@ func (r round) lastObjections() (all []Wait) {
 	return all
 }
 
-// yields reports whether a node that has formed a cluster alone must stop serving it (S1). That is
-// the case if the node that has dialled it belongs to an older cluster, which lists this node. The
-// round has that node's answer, if there is one.
+// yields reports whether this node, which has formed a cluster alone, must stop serving that
+// cluster (S1). It must stop if the node that has dialled it belongs to an older cluster that lists
+// this node. If the dialling node has answered this node's question, r contains the answer.
 func (r round) yields(dial Event) bool {
 	claims := r.claims()
 	i := slices.IndexFunc(claims, func(c *claim) bool { return c.clusterID == dial.ClusterID && len(c.members) > 0 })
 
-	// If the other cluster has a member with this node's name, it is the older one, whatever the
-	// clocks say: that member must have had an earlier state directory.
+	// If the other cluster has a member with this node's name, that cluster is the older one,
+	// whatever the clocks say: the member must date from an earlier state directory.
 	hasMember := dial.Kind == MemberDialed
 	if i < 0 {
 		return hasMember && !r.plan.lists(dial.Name)

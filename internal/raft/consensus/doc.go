@@ -22,11 +22,13 @@
 // goroutine. Goroutines put work into the inbox, and a pass of the loop processes all of that work
 // while holding raftMu. A goroutine that has just read a frame, finished a write or seen a tick
 // runs the pass itself, unless a pass is already running (core.tryProcess). Two worker goroutines
-// run the remaining passes. They also write to the disk, one at a time and without raftMu. Where
-// comments say that something belongs to the Raft loop, they mean the goroutine that holds raftMu.
+// run the remaining passes. The workers also write to the disk, without holding raftMu; only one
+// worker writes at a time. Where comments say that something belongs to the Raft loop, they mean
+// the goroutine that holds raftMu.
 //
-// The mutex core.mu lets other goroutines read the state machine; a writer takes it after raftMu.
-// The inbox, proposals, reads and sessions each have a mutex that is taken last.
+// The mutex core.mu lets other goroutines read the state machine. A goroutine that changes the
+// state machine locks raftMu first, and then core.mu. The inbox, proposals, reads and sessions each
+// have their own mutex, which is locked last.
 //
 // # Parts
 //
@@ -41,15 +43,15 @@
 //	          of the voters, feeds, pacing
 //	observer  connections to the voters, the feed           on observers
 //
-// Each part is a type, in a file of the same name. The core reaches the others only through the
-// interface driver, so neither the core nor an observer can touch Raft or the log. A member creates
-// a new leader value for each election that it wins, and never reuses one. Only the drivers see the
-// whole core. The components of a member get only shared facts (facts.go), the list of other nodes
-// (roster.go), and a small interface.
+// Each part is a type, in a file of the same name. The core reaches the other parts only through
+// the interface named driver, so neither the core nor an observer can touch Raft or the log. A
+// member creates a new leader value for each election that it wins, and never reuses an old value.
+// Only the drivers see the whole core. The components of a member get only shared facts (facts.go),
+// the list of other nodes (roster.go), and a small interface.
 //
 // Three packages make the decisions that depend on time. Each takes facts and returns what to do,
-// and its documentation has the rules in a table. For each of them, the file of the same name in
-// this package gathers the facts and carries out the decision:
+// and its documentation lists the rules. For each of these packages, a file of the same name in
+// package consensus gathers the facts and carries out the decision:
 //
 //	condition  how this node is doing
 //	election   how long to wait for a leader or a majority, and when to campaign
@@ -68,102 +70,107 @@
 //
 // # Proposals
 //
-// A node numbers its commands and keeps them as pending proposals until it has applied them itself.
-// It sends them again when the leader or the connection to it changes, and when there is no result
-// in time; the state machine applies each once (S8). Raft does not forward proposals (S7): nodes
-// send batches to the leader, which combines the batches of all nodes into entries. The leader adds
-// the facts that only it may decide: its term, the agreed time (leader_time.go), and the sessions
-// that end.
+// A node numbers its commands, and keeps them as pending proposals until it has applied them
+// itself. The node sends the commands again when the leader or the connection to the leader
+// changes, and when no result arrives in time. The state machine applies each command only once
+// (S8). Raft does not forward proposals (S7): nodes send batches to the leader, which combines the
+// batches of all nodes into entries. The leader adds the facts that no other node is allowed to
+// decide: its term, the agreed time (leader_time.go), and the sessions that end.
 //
 // # Reads
 //
-// A linearizable read waits until this node has applied an index that the leader had committed
-// after the read arrived, confirmed by a majority (ReadIndex; Ongaro's thesis, 6.4). Concurrent
-// reads share a round of messages (S10). Among two or three voters, a follower's request is itself
-// that confirmation, so the read takes one round trip (read_follower.go).
+// A linearizable read waits until this node has applied the read index. That is the leader's commit
+// index at some moment after the read arrived, and a majority must confirm that the leader still
+// leads (ReadIndex; Ongaro's thesis, 6.4). Concurrent reads share a round of messages (S10). With
+// two or three voters, the leader and one follower are a majority. The follower's request then
+// serves as the confirmation, so the read takes one round trip (read_follower.go).
 //
 // # Slow networks and disks
 //
-// There are two connections to each member. One carries entries and proposals, which can occupy it
-// for seconds. The other carries everything else. A slow disk delays no heartbeat, read or renewal
-// (disk.go). Raft's ticks become longer where a majority answers slowly (heartbeats.go), and
-// messages without an answer are repeated at growing intervals.
+// There are two connections to each member. One carries entries and proposals, which can occupy
+// that connection for seconds. The other carries everything else. A slow disk delays no heartbeat,
+// read or renewal (disk.go). Raft's ticks become longer if a majority answers slowly
+// (heartbeats.go), and messages without an answer are repeated at growing intervals.
 //
 // # Busy programs
 //
 // If the program keeps all processors busy, the node's goroutines wait for a processor whenever a
-// message arrives. Nodes report this scheduling delay to each other, and extend their time-outs by
-// it (S22, late.go). They also stretch the TTLs of their sessions (package session). A leader waits
-// before it steps down, in case the voters have just become busy. A busy leader transfers
-// leadership to a voter that is not busy.
+// message arrives. Nodes report this scheduling delay to each other, and add it to their time-outs
+// (S22, late.go). The nodes also stretch (lengthen) the TTLs of their sessions (package
+// session). A leader waits before it steps down, in case the voters have just become busy. A busy
+// leader transfers leadership to a voter that is not busy.
 //
 // # Crashes
 //
 // When a process dies, its kernel closes its connections and refuses new ones. Followers that see
-// this happen to the leader campaign within milliseconds (S15). If it happens to another node, the
-// leader ends that node's sessions at once (S12, crash_detection.go). A needless election is safe,
-// but ending a session needs proof of the crash: a FIN on an idle connection (sentinels.go). A node
-// that merely falls silent is handled by time-outs.
+// these signs of the leader's crash campaign within milliseconds (S15). If another node crashes,
+// the leader ends that node's sessions at once (S12, crash_detection.go). A needless election is
+// safe, but ending a session needs proof of the crash: a FIN on an idle connection (sentinels.go).
+// A node that merely falls silent is handled by time-outs.
 //
 // A firewall that refuses connections on behalf of a live leader causes needless elections.
 //
 // # Half failures
 //
 // In a half failure, a node still answers but cannot do its work. Voters exchange reports about
-// their links (report.go). The leader forms one verdict for each member (leader.judge), and
-// transfers leadership to a voter that reaches more voters than it does. Each node detects by
-// itself that its disk hangs or that no entries arrive, and then stops renewing sessions. It also
-// stops renewing a session if it has not applied that session's latest lock grant in time.
+// their links (report.go). The leader forms one verdict for each member (leader.judge). If another
+// voter reaches more voters than the leader does, the leader transfers leadership to that voter.
+// Each node detects by itself that its disk hangs or that no entries arrive, and then stops
+// renewing sessions. A node also stops renewing a session if it has not applied that session's
+// latest lock grant in time.
 //
 // # Limits under half failures
 //
-// docs/design/promises.md promises that the cluster works around a half failure within 15 s. It can
-// take longer in these cases:
+// docs/design/promises.md promises that the cluster works around a half failure within 15 s. The
+// cluster can take longer in these cases:
 //
-//   - The locks of a longer or stretched session pass on correspondingly later.
+//   - If a session has a longer or stretched TTL, its locks pass to other nodes correspondingly
+//     later.
 //   - If a round trip and an fsync together take 40 to 800 ms, a takeover can take 15 s longer. If
 //     fsyncs take 250 ms or more, writes and findings can take 30 s.
 //   - Nodes do not relay Raft's messages. So a learner or observer that cannot reach the leader
-//     stays out of service. So does a voter, unless another leader would reach more voters.
-//   - A node must receive the writes that it has missed before its own writes return. On a narrow
-//     link, its session can end meanwhile. A leader with narrow links is not replaced while its
-//     entries keep arriving.
+//     stays out of service. A voter that cannot reach the leader also stays out of service, unless
+//     another leader would reach more voters.
+//   - A node must receive the writes that it has missed before its own writes return. On a link
+//     with little bandwidth, the node's session can end meanwhile. A leader with such links is not
+//     replaced while its entries keep arriving.
 //   - After two recent moves of leadership, further moves wait; see package handover.
-//   - If a node's writes do not reach the leader, its locks pass on one second later for each
-//     64 KiB in its largest batch.
+//   - If a node's writes do not reach the leader, the node's locks pass to other nodes one second
+//     later for each 64 KiB in its largest batch.
 //
-// It also promises that kith doctor names the node at fault. But the doctor cannot tell a blocked
-// port from a very busy node, and it misses a blocked logger while there is nothing to log.
+// That document also promises that kith doctor names the node at fault. But the doctor cannot
+// distinguish a blocked port from a very busy node, and it misses a blocked logger while there is
+// nothing to log.
 //
-// Finally, it promises that a node without a fault keeps its duties, and that leadership settles.
-// The exceptions are:
+// Finally, the document promises that a node without a fault keeps its duties, and that leadership
+// settles. The exceptions are:
 //
 //   - A node that is slow or catching up can lose its session if the grant or revocation of one of
 //     its locks is among the entries that it has not applied.
-//   - Replacing a leader can outlast sessions that have not stretched. Slow disks stretch them only
-//     once there are writes.
+//   - Replacing a leader can take longer than the TTL of a session that has not been stretched.
+//     Slow disks cause sessions to stretch only after the cluster has had writes.
 //   - While a move of leadership waits, a follower without a working link to the leader can lose
 //     its session.
 //   - A client that renews through a node with a fault or a slow link can lose its session.
 //   - When a worker is lost, restoring the balance can move the shards of other nodes. If the
-//     owners of a shard lose three sessions, the shard is suspected of crashing them.
+//     owners of a shard lose three sessions, the shard is suspected of crashing its owners.
 //   - Sudden delays beyond the election timeout cause elections until the timeouts have adapted.
 //   - If the leader or most voters get busy, leadership can move as the load begins and ends.
-//   - Replacing a leader can take several elections. A voter whose links flap can cause several
-//     too, and lose its vote twice.
+//   - Replacing a leader can take several elections. A voter whose links flap can also cause
+//     several elections, and can lose its vote twice.
 //
 // # Nodes that do not vote
 //
-// Members are connected only if one of them votes (pipes.go). An observer is no member: its replica
-// applies what the leader feeds it (observer.go, feed.go). Observers and most learners get entries
-// in batches (pacing.go).
+// Two members are connected only if at least one of them votes (pipes.go). An observer is not a
+// member: its replica applies the committed entries that the leader sends (observer.go, feed.go).
+// Observers and most learners get entries in batches (pacing.go).
 //
 // # Failures
 //
 // A failed write or sync, a damaged file, an entry that cannot be decoded, or a panic in Raft stops
 // the replica, not the process: calls fail with outcome.ErrStateLost. If disk space, a quota, file
-// descriptors or memory run out, the node waits. A message that cannot be true
-// ends its connection (validate.go).
+// descriptors or memory run out, the node waits. If a node receives a message that no correct peer
+// could have sent, it closes that connection (validate.go).
 //
 // # Tests
 //

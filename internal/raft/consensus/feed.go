@@ -20,7 +20,7 @@ type servedFeed struct {
 // from the same connection. It blocks until the connection has ended.
 func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 	if s.Feature() < state.ObserverFeature {
-		return ErrNoObservers // members below that level would halt on its registration (S9)
+		return ErrNoObservers // older members would halt on the entry that registers an observer (S9)
 	}
 
 	f := &servedFeed{Sender: feed.NewSender(s.source, d, request), conn: d}
@@ -45,7 +45,7 @@ func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 	})
 }
 
-// startFeed begins to feed an observer, in place of its former feed.
+// startFeed begins to feed an observer. It ends the observer's former feed, if there is one.
 func (l *leader) startFeed(f *servedFeed, request feed.Request) {
 	l.endFeed(request.Observer)
 	l.feeds[request.Observer] = f

@@ -12,52 +12,57 @@ import (
 
 // # Agreed time
 //
-// Agreed time is the cluster's clock, in milliseconds since the bootstrap (S17). Keys expire by it,
-// and it gives the ages of locks and shards. It does not depend on any wall clock.
+// Agreed time is the cluster's clock, in milliseconds since the bootstrap (S17). The expiry of keys
+// and the ages of locks and shards are measured in agreed time. It does not depend on any wall
+// clock.
 //
 // The leader writes the time into each entry that it proposes. The state machine keeps the highest
 // time that it has applied, so its time never goes back. Between entries, each node keeps an
-// estimate (agreedClock in agreed_time.go): the last time that it has heard, plus what its own
-// monotonic clock has counted since. A leader proposes its estimate, so a new leader continues
-// where the old one stopped. While keys have TTLs, an idle leader proposes entries just to record
-// the time (timeEntryDue).
+// estimate (agreedClock in agreed_time.go): the last time that the node has heard, plus the time
+// that has passed since then on its own monotonic clock. A leader proposes its estimate, so a new
+// leader continues where the old one stopped. While keys have TTLs, an idle leader proposes entries
+// just to record the time (timeEntryDue).
 //
 // Estimates can disagree after an outage. A node that has restarted resumes from the last time in
 // its log, while a node that kept running has counted the whole outage. Suppose that the restarted
 // node leads first, and the other node later. If the other node had kept its estimate, agreed time
-// would jump ahead, and keys that were written in between would expire early. So the leader states
-// its estimate in each append, snapshot and heartbeat, and in the views that it sends to observers.
-// The other nodes follow it, even backwards.
+// would jump ahead, and keys that were written under the first leader would expire early. So the
+// leader states its estimate in each append, snapshot and heartbeat, and in the views that it sends
+// to observers. The other nodes follow the leader's estimate, even backwards.
 //
 // Three methods set the estimate:
 //
-//   - update takes the time of an applied entry or snapshot. Observers always call it. A member
-//     calls it until it has adopted the time of the current term's leader. An established leader
-//     does not call it, or it would lose the time that each commit takes.
-//   - limit only steps back. A member calls it when a new leader sends writes, before the member
-//     has applied an entry of that leader's term. So no member has a leader's writes together with
-//     a later time. Messages without writes cause no step: they may have waited in a connection
-//     until a partition healed, and would look like those of a restarted leader.
-//   - adopt follows the leader's statements once the member has applied an entry of that term.
-//     Observers call it for each view from the leader, which they get at each election and on each
-//     new connection. The first statement of a term replaces the estimate. Later ones move it
-//     forward if it is behind.
+//   - update takes the time of an applied entry or snapshot. Observers always call update. A member
+//     calls update until it has adopted the time of the current term's leader. An established
+//     leader does not call update, because its estimate would fall behind by the time that each
+//     commit takes.
+//   - limit only moves the estimate back. A member calls limit when a new leader sends writes,
+//     before the member has applied an entry of that leader's term. So by the time a member stores
+//     a leader's writes, the member's estimate is no longer ahead of that leader's. Messages
+//     without writes do not move the estimate back. Such a message might have waited in a
+//     connection until a partition healed, and its old time would look like the time of a restarted
+//     leader.
+//   - adopt follows the times that the leader states, once the member has applied an entry of that
+//     leader's term. Observers call adopt for each view from the leader. They get a view at each
+//     election and on each new connection. The first stated time of a term replaces the estimate. A
+//     later stated time moves the estimate forward if the estimate is behind.
 //
 // Two corrections keep the estimate close to the leader's:
 //
 //   - For late messages. A time that is behind the estimate has usually spent a while in transit,
-//     so update and adopt do not step back to it. That would lengthen TTLs. Likewise, if the first
-//     statement of a term was late, the next heartbeat moves the estimate forward.
-//   - For clock drift. This node's clock may run faster than the leader's. So update does accept a
-//     time that is behind by no more than the possible drift, and adopt subtracts the possible
-//     drift at each statement.
+//     so update and adopt do not step back to that time. Stepping back would lengthen TTLs.
+//     Likewise, if the first stated time of a term arrived late, the next heartbeat moves the
+//     estimate forward.
+//   - For clock drift. This node's clock might run faster than the leader's. So update does accept
+//     a time that is behind by no more than the possible drift, and adopt subtracts the possible
+//     drift whenever the leader states a time.
 //
 // An estimate can therefore step back, although the state machine's time does not. Code that
 // subtracts from an estimate must treat a negative result as 0.
 //
-// Reads compute the remaining TTL of a key from a separate estimate, readClock. It follows only the
-// applied entries, and starts over with the first new time of each term. If an entry arrives
-// late, reads show TTLs that are too long by that delay.
+// Reads compute the remaining TTL of a key from a separate estimate, readClock. That estimate
+// follows only the applied entries, and is reset by the first entry of each term that has a new
+// time. If an entry arrives late, reads show TTLs that are too long by that delay.
 
 // leaderTimeField is the number of the protobuf field that carries the leader's estimate. Raft's
 // messages do not define this field, so raft and releases before 0.11.0 ignore it.
@@ -73,7 +78,7 @@ func setLeaderTime(msg *pb.Message, agreed uint64) {
 	msg.ProtoReflect().SetUnknown(protowire.AppendVarint(field, agreed))
 }
 
-// leaderTime returns what setLeaderTime has written, and false if the message has no time.
+// leaderTime returns the time that setLeaderTime has written, and false if the message has no time.
 func leaderTime(msg *pb.Message) (uint64, bool) {
 	fields := msg.ProtoReflect().GetUnknown()
 	if len(fields) == 0 {
@@ -101,14 +106,14 @@ func (m *member) takeLeaderTime(msg *pb.Message) {
 	case msg.GetTerm() == m.machine.Term():
 		m.agreedTime.adopt(agreed, msg.GetTerm(), m.clock())
 	case mayHaveWrites(msg):
-		// This member has not applied an entry of this term yet. Its log may still have writes that
-		// the leader lacks, whose TTLs count from an earlier time. So the estimate must not move
-		// forward.
+		// This member has not applied an entry of this term yet. Its log might still have writes
+		// that the leader lacks, and the TTLs of those writes count from an earlier time. So the
+		// estimate must not move forward.
 		m.agreedTime.limit(agreed, m.clock())
 	}
 
-	// Shards copy Status.AgreedTime into their records. After a step back, publish the status at
-	// once instead of at the next tick.
+	// Shards copy Status.AgreedTime into their records. So if the estimate has stepped back,
+	// publish the status at once instead of at the next tick.
 	if isNew && m.agreedTime.now(m.clock()) < m.status.Load().AgreedTime {
 		m.publish()
 	}
@@ -122,8 +127,8 @@ func mayHaveWrites(msg *pb.Message) bool {
 }
 
 // takeLeaderTime adjusts this observer's estimate to the time in a view, if the leader itself has
-// sent the view. Otherwise an observer that has counted an outage would add it to the ages of all
-// later locks and shards.
+// sent the view. Without this adjustment, an observer that kept running during an outage would add
+// the length of the outage to the ages of all later locks and shards.
 func (o *observer) takeLeaderTime(from uint64, v view) {
 	if v.Time != 0 && v.Leader == from && v.Term >= o.agreedTime.term {
 		o.agreedTime.adopt(v.Time, v.Term, o.clock())
@@ -131,10 +136,10 @@ func (o *observer) takeLeaderTime(from uint64, v view) {
 }
 
 // adopt takes the time that a leader has stated, once this node applies that leader's entries. The
-// first time of a term replaces the estimate, even if that is a step back. A later time that is
-// behind the estimate has arrived late, and does not replace it. adopt only subtracts the drift
-// that is possible between the two statements, so that a fast clock never gets ahead of the
-// leader's.
+// first time of a term replaces the estimate, even if that is a step back. If a later time is
+// behind the estimate, its message has arrived late, and the time does not replace the estimate.
+// adopt then only subtracts the drift that is possible between the two stated times, so that a fast
+// clock never gets ahead of the leader's.
 func (c *agreedClock) adopt(agreed, term uint64, clock time.Duration) {
 	if term != c.term {
 		*c = agreedClock{base: agreed, at: clock, heard: agreed, term: term}
@@ -150,7 +155,7 @@ func (c *agreedClock) adopt(agreed, term uint64, clock time.Duration) {
 	}
 }
 
-// limit steps back to the time of a leader if this node is ahead of it.
+// limit moves the estimate back to a leader's time if the estimate is ahead of that time.
 func (c *agreedClock) limit(agreed uint64, clock time.Duration) {
 	if agreed < c.now(clock) {
 		c.base, c.at, c.heard = agreed, clock, agreed

@@ -22,22 +22,24 @@ import (
 )
 
 // An observer has no Raft node and no log. It applies the committed entries that the leader sends
-// it over a connection called the feed (feed.go). It uses the same code as members for proposals,
-// reads, sessions and notifications. While it is idle, its loop wakes only to ping the voters.
+// over a connection called the feed (feed.go). An observer uses the same code as members for
+// proposals, reads, sessions and notifications. While the observer is idle, its loop wakes only to
+// ping the voters.
 
 // ObserverConfig is what an observer needs besides Config.
 type ObserverConfig struct {
 	// Addr is the observer's control address, IP:PORT. MessagePort is 0 if it has no message port.
 	Addr        string
 	MessagePort uint16
-	// First is a member of the cluster. The observer gets its first list of voters there.
+	// First is a member of the cluster. The observer gets its first list of voters from that
+	// member.
 	First link.Identity
 	// Seek connects to a random other node with the purpose link.Observe.
 	Seek func(ctx context.Context) (net.Conn, link.Identity, error)
 }
 
-// observer is a replica that follows the leader's feed. Apart from the atomic fields it belongs to
-// its loop.
+// observer is a replica that follows the leader's feed. Only the observer's Raft loop uses its
+// fields, except for the atomic fields.
 type observer struct {
 	*core
 	self    *statepb.Observer
@@ -51,11 +53,11 @@ type observer struct {
 	voters        map[uint64]*voterLink // by Raft ID
 	configuration uint64                // the log index of the configuration that lists these voters
 	search        search
-	// control is the connection to the leader for reads and renewals, nil without one.
+	// control is the connection to the leader for reads and renewals, or nil if there is none.
 	control atomic.Pointer[feed.Conn]
 
-	feeder *feeder  // the latest leader, nil before the first
-	feed   *inbound // the connection to that leader, nil without one
+	feeder *feeder  // the latest leader, or nil before the first leader is known
+	feed   *inbound // the connection to that leader, or nil if there is none
 	tail   logTail
 	// saturatedUntil is the time, by the replica's clock, until which isSaturated returns true.
 	saturatedUntil atomic.Int64
@@ -179,9 +181,9 @@ func (o *observer) checkSaturation() {
 	}
 }
 
-// isSaturated reports whether the feed fills the link, so that the answers to pings may be delayed.
-// Missing answers are then no reason to close a connection, which would end the feed. It does not
-// need raftMu.
+// isSaturated reports whether the feed fills the link, so that the answers to pings might be
+// delayed. The observer then does not close a connection for missing answers, because closing it
+// would end the feed. The caller does not need to hold raftMu.
 func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUntil.Load() }
 
 // pingVoters pings each voter. It also sends a report if this observer has no leader, has overdue
@@ -225,7 +227,7 @@ func (o *observer) requestRenewal(request session.Request) bool {
 	o.inbox.do(func() {
 		switch leader := o.voters[o.lead]; {
 		case leader == nil:
-		case !leader.sendsReports.Load(): // up to release 0.4.0, renewals on the feed are ignored
+		case !leader.sendsReports.Load(): // leaders up to release 0.4.0 ignore renewals on the feed
 			leader.conn.Send(link.KindRenew, encodeValues(request.Values()...))
 		case o.feed != nil:
 			o.feed.conn.Send(link.KindRenew, encodeValues(request.Values()...))
@@ -263,7 +265,7 @@ func (o *observer) delegateWrite() {}
 
 func (o *observer) diskProblem() string { return "" }
 
-// publish updates what Status and others read without raftMu.
+// publish updates the status, which Status and other methods read without raftMu.
 func (o *observer) publish() {
 	s := o.newStatus()
 	s.State, s.Observer, s.Committed = "observer", true, o.applied
@@ -292,8 +294,8 @@ func (o *observer) publish() {
 	o.setStatus(s)
 }
 
-// completeStatus implements role. An idle observer rarely ticks, so it adds the time since the last
-// tick to the agreed time.
+// completeStatus implements role. An idle observer rarely ticks, so completeStatus adds the time
+// since the last tick to the agreed time.
 func (o *observer) completeStatus(s *Status) {
 	s.AgreedTime += uint64(time.Since(s.Ticked) / time.Millisecond)
 }

@@ -17,12 +17,12 @@ import (
 // these nodes: every few ticks, it sends them the newly committed entries in one batch. All
 // observers are paced, and so are all learners except a few spare ones.
 //
-// A paced node gets entries at once if one of its callers waits for them. That applies to entries
-// with the node's own proposals, entries up to one of its read indexes, and changes in which it has
-// announced an interest (interests.go).
+// A paced node gets entries at once if a caller on that node waits for them. This applies to
+// entries with the node's own proposals, entries up to one of the node's read indexes, and changes
+// in which the node has announced an interest (interests.go).
 //
-// Raft creates one append for each learner and entry. The leader holds back the appends for a paced
-// learner, and merges them.
+// Raft creates one append message for each learner and entry. The leader holds back the appends for
+// a paced learner, and merges them into one message.
 
 const (
 	// spareLearners is how many responsive learners get every entry at once, so that they can be
@@ -38,7 +38,7 @@ type pace struct {
 	held     *pb.Message // an append that was not sent yet
 	heldSize int64
 	// commit is the highest committed index that the learner can know from the appends sent so far.
-	// needs is the highest index that one of its callers waits for.
+	// needs is the highest index that a caller on the learner waits for.
 	commit, needs uint64
 	heartbeat     uint64 // the tick of the last heartbeat plus 1; 0 before the first
 }
@@ -47,7 +47,7 @@ type pace struct {
 func (l *leader) choosePaced() {
 	var learners []*follower
 	if len(l.conf.GetLearners()) > spareLearners {
-		// The planner uses the same order.
+		// The planner, which chooses the learners to promote, also orders them by PID.
 		byPID := func(a, b *statepb.Member) int { return cmp.Compare(a.GetPid(), b.GetPid()) }
 		for _, mb := range slices.SortedStableFunc(slices.Values(l.machine.Cluster().GetMembers()), byPID) {
 			if p := l.follower(mb.GetRaftId()); p != nil && !l.votes(mb.GetRaftId()) {
@@ -85,13 +85,14 @@ func (l *leader) setPaced(paced map[*follower]bool) {
 // paces reports whether any node gets its entries in batches.
 func (l *leader) paces() bool { return l.pacedLearners+len(l.feeds) > 0 }
 
-// isPaced reports whether this node leads and paces a member.
+// isPaced reports whether this node is the leader and paces the member with this ID.
 func (m *member) isPaced(id uint64) bool {
 	return m.leader != nil && m.leader.followers[id] != nil && m.leader.followers[id].paced
 }
 
 // skipsHeartbeat reports whether to drop a heartbeat, because its receiver does not vote and has
-// had one recently. Raft would otherwise send one to every member for each round of reads.
+// had a heartbeat recently. Raft would otherwise send a heartbeat to every member for each round of
+// reads.
 func (l *leader) skipsHeartbeat(to *follower) bool {
 	if l.votes(to.GetRaftId()) {
 		return false
@@ -138,7 +139,8 @@ func (l *leader) sendHeld(to *follower) {
 	}
 }
 
-// hurry sends a member or an observer the entries up to a committed index without delay.
+// hurry sends the entries up to a committed index to a member or an observer, without waiting for
+// the next batch.
 func (l *leader) hurry(node, index uint64) {
 	if f := l.feeds[node]; f != nil {
 		f.Offer(l.applied)

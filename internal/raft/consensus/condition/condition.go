@@ -5,23 +5,23 @@
 //   - Hung: a write to the disk has taken 3 s. The node falls silent, and renews no session.
 //   - Stalled: the node is Hung, or the Raft loop has finished no work for 3 s. The node is not
 //     ready, and serves no observer.
-//   - Lagging: a committed entry has not been applied for 1 s. The node does not blame a link for a
-//     late answer.
+//   - Lagging: a committed entry has not been applied for 1 s. The node does not take a late answer
+//     as evidence that a link is broken.
 //   - Behind: a committed entry has not been applied for 3 s. The node is not ready.
 //   - Unfed: the node is Behind, and no entries have arrived for 3 s either. It renews no session.
 //   - Overdue: a write has had no result for 5 s. The node is not ready. It sends renewals on the
 //     same connection as its writes, so its sessions end if that connection is broken.
-//   - Stranded: the node has had no leader for 1 s, or for 5 s since its start. If it has no vote,
-//     it reports that to the voters.
+//   - Stranded: the node has had no leader for 1 s. The limit is 5 s if the node has not had a
+//     leader yet. A node without a vote reports this symptom to the voters.
 //
-// In a busy program, the limits grow with the scheduling delay (S22). Hung and Stalled allow for
-// three of this node's own delays. Behind, Unfed and Overdue depend on the cluster, so they allow
-// for eight delays of this node or the voters. A distant voter becomes Unfed up to 6 s later,
-// because it takes longer to replace a leader over slow links.
+// In a busy program, the limits grow with the scheduling delay (S22). The limits of Hung and
+// Stalled grow by three times this node's own delay. Behind, Unfed and Overdue depend on the
+// cluster, so their limits grow by eight times the delay of this node or the voters. A distant
+// voter becomes Unfed up to 6 s later, because it takes longer to replace a leader over slow links.
 //
 // An overload is not a symptom. A node reports an overload if results arrive, but its queue has not
-// been empty for 3 s plus eight delays. A leader also reports one if it commits entries while its
-// oldest proposal has waited that long.
+// been empty for 3 s plus eight times the scheduling delay. A leader also reports an overload if it
+// commits entries while its oldest proposal has waited that long.
 //
 // A node can detect all symptoms without an answer from another node, and even if its Raft loop
 // hangs. The leader's view of other members is in package verdict, which uses different terms.
@@ -36,13 +36,13 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Facts say how long a node has been waiting for each thing, 0 if it is not waiting. The zero value
-// is a healthy node.
+// Facts say how long a node has been waiting for each event. A duration is 0 if the node is not
+// waiting for that event. The zero value describes a healthy node.
 type Facts struct {
 	Write      time.Duration // for the write to the disk that is in progress
 	Loop       time.Duration // since the Raft loop last finished some work
 	Missing    time.Duration // for the oldest committed entry that is not applied
-	Arrival    time.Duration // since entries, or parts of one, last arrived
+	Arrival    time.Duration // since entries, or parts of an entry, last arrived
 	Unanswered time.Duration // for the result of the oldest pending write
 	Leaderless time.Duration
 	// Starting says that the node has not had a leader yet.

@@ -12,12 +12,13 @@ const (
 	// stagger is the minimum time between the campaigns of two voters. Voters that campaign at the
 	// same time split the vote.
 	stagger = 15 * time.Millisecond
-	// maxCampaigns limits the early campaigns. After them raft's election timeout applies.
+	// maxCampaigns limits the number of early campaigns. After the last of them, raft's election
+	// timeout applies.
 	maxCampaigns = 12
 )
 
 // Campaign makes a voter campaign early after a crash of the leader or a split vote (S15). The zero
-// value plans none.
+// value has no campaign planned.
 type Campaign struct {
 	term     uint64 // the term whose leader is missing
 	attempts int
@@ -30,27 +31,28 @@ type Campaign struct {
 type Standing struct {
 	Term      uint64
 	HasLeader bool
-	Unsynced  bool          // its log, term or vote is not on disk yet
+	Unsynced  bool          // the member's log, term or vote is not on disk yet
 	Response  time.Duration // see [Timer.Response]
-	Winnable  bool          // it reaches a majority even without one rival
-	Hop       time.Duration // the scheduling delay of its fastest majority
+	Winnable  bool          // the member reaches a majority even without one rival
+	Hop       time.Duration // the scheduling delay of the member's fastest majority
 }
 
-// headStart returns the time that one campaign gets before the next.
+// headStart returns how long one campaign can run before the next campaign begins.
 func (s Standing) headStart() time.Duration { return max(stagger, s.Response) }
 
-// Plan says what a member does next, and replaces its former plan.
+// Plan says what a member does next. Each plan replaces the member's former plan.
 type Plan struct {
-	Campaign bool // at once
+	Campaign bool // campaign at once
 	// The caller calls [Campaign.Due] after Wait plus a random part of Jitter, unless Wait is
 	// Never.
 	Wait, Jitter time.Duration
 }
 
-// Candidate is a voter that asks for votes or pre-votes, with its last entry.
+// Candidate is a voter that asks for votes or pre-votes, with the term and index of its last entry.
 type Candidate struct{ ID, LastTerm, LastIndex uint64 }
 
-// CompareLog is positive if c has a newer log than other, and negative if an older one.
+// CompareLog returns a positive number if c has a newer log than other, and a negative number if c
+// has an older log.
 func (c Candidate) CompareLog(other Candidate) int {
 	return cmp.Or(cmp.Compare(c.LastTerm, other.LastTerm), cmp.Compare(c.LastIndex, other.LastIndex))
 }
@@ -72,9 +74,9 @@ func (c *Campaign) Meet(self, rival Candidate) {
 	c.outranked = c.outranked || cmp.Or(rival.CompareLog(self), cmp.Compare(self.ID, rival.ID)) > 0
 }
 
-// Split is called after Meet if both candidates have voted for themselves. The better one campaigns
-// again. It first waits for as long as either could still win, because an earlier campaign would
-// depose the winner.
+// Split is called after Meet if both candidates have voted for themselves. The better candidate
+// campaigns again. It first waits for as long as either candidate could still win the current
+// election, because an earlier campaign would depose the winner.
 func (c *Campaign) Split(s Standing) Plan {
 	if c.outranked {
 		return Plan{Wait: Never}
@@ -87,7 +89,8 @@ func (c *Campaign) Split(s Standing) Plan {
 	return c.begin(s, wait+stagger)
 }
 
-// GivesWay reports whether this node must ignore the pre-votes that it gets.
+// GivesWay reports whether this node must ignore the pre-votes that it gets, because it has met a
+// better rival.
 func (c *Campaign) GivesWay() bool { return c.outranked }
 
 // Asked notes that this node has sent a request for a vote or a pre-vote.

@@ -5,8 +5,8 @@
 // # The timeout
 //
 // The election timeout is 500 ms by default. If the response is slow, the timeout becomes the
-// smallest multiple of that value that exceeds 2.5 responses. After a lost connection, the response
-// counts twice. The timeout exceeds 4 s only if the response exceeds 1.6 s.
+// smallest multiple of 500 ms that exceeds 2.5 times the response. After a lost connection, the
+// response is doubled in this formula. The timeout exceeds 4 s only if the response exceeds 1.6 s.
 //
 // If a shorter timeout is configured, the leader sends heartbeats more often, and followers
 // campaign sooner. If a heartbeat is too late for the short timeout but in time for the default,
@@ -15,38 +15,42 @@
 //
 // # Followers and candidates
 //
-//   - A follower campaigns when it has not heard from the leader for one to two times the sum of
-//     the timeout and three delays.
-//   - If sessions are short, it waits at most a third of the shortest TTL, unless the voters that
-//     an election needs are too slow for that. When that TTL grows, followers use the new value 3 s
-//     after its commit. By then the holder has renewed with it.
-//   - A member without a leader waits in the same way, but longer before each new campaign.
+//   - A follower campaigns when it has not heard from the leader for a random time between T and
+//     2T, where T is the timeout plus three times the delay.
+//   - If sessions are short, the follower waits at most a third of the shortest TTL, unless the
+//     voters that an election needs are too slow for so short a wait. When the shortest TTL grows,
+//     followers use the new TTL 3 s after the change is committed. By then the session's holder has
+//     renewed with the new TTL.
+//   - A member without a leader waits like a follower, but the wait grows before each new campaign.
 //   - A member whose large packets are lost waits up to 10 s before it campaigns, if another voter
-//     reaches a majority. Package consensus checks that.
+//     reaches a majority. Package consensus implements this rule.
 //   - A member that is writing its vote does not time out before the write has finished.
 //   - When the leader is known to have crashed, the voters campaign in the order of their IDs, one
 //     response apart. Each tries up to 12 times.
 //   - After a split vote, the best candidate campaigns again after one response, also up to 12
-//     times. It waits at least three delays if other voters can still decide the election.
+//     times. If other voters can still decide the election, the candidate waits at least three
+//     times the delay.
 //
-// These waits ignore a busy leader's delay if the other voters can form a majority without it, and
-// their delay and fsync time are at most a quarter of the leader's delay.
+// These waits ignore a busy leader's delay if the other voters can form a majority without the
+// leader, and if the delay plus the fsync time of that majority is at most a quarter of the
+// leader's delay.
 //
 // # Simultaneous campaigns
 //
 // If two voters ask for pre-votes at the same time, the one with the older log does not become a
 // candidate; see [Campaign.Meet].
 //
-// A follower that still hears its leader ignores requests for pre-votes. But it does give a real
-// vote to a voter whose log is at least as new as its own. That voter has already won the pre-vote,
-// and would otherwise depose the leader without replacing it.
+// A follower that still hears its leader ignores requests for pre-votes. But the follower does give
+// a real vote to a candidate whose log is at least as new as the follower's. That candidate has
+// already won the pre-vote. Without the vote, it would depose the leader but fail to become the new
+// leader.
 //
 // # Leaders
 //
 // A leader that has not heard from a majority for the default timeout falls silent, but stays in
 // its term. It resumes as soon as a majority of its current voters has answered. It steps down
-// after 3 s plus three delays, or earlier if it gets a request for a pre-vote or loses a connection
-// that it needs for a majority.
+// after 3 s plus three times the delay. It steps down earlier if it gets a request for a pre-vote,
+// or loses a connection that it needs for a majority.
 //
 // # Types
 //

@@ -9,13 +9,14 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Patience keeps a leader in its term while a majority may only be busy (S22). Raft steps down
-// after an election timeout without answers. But voters whose program has just become busy cannot
-// report that in time, and an election among them would take so long that all sessions end.
+// Patience keeps a leader in its term while a majority that does not answer might just be busy
+// (S22). Raft steps down after an election timeout without answers. But voters whose program has
+// just become busy cannot report their scheduling delay in time, and an election among these voters
+// would take so long that all sessions end.
 //
-// So the leader first falls silent, and raft gets no ticks. To the other nodes that looks like a
-// step down: voters that are not busy elect another leader. If the answers arrive after all, the
-// leader resumes.
+// So the leader first falls silent, and raft gets no ticks. To the other nodes, the leader seems to
+// have stepped down, so voters that are not busy elect another leader. If the answers arrive after
+// all, the leader resumes.
 type Patience struct {
 	// These fields count raft's ticks in this term.
 	timeout, ticks int
@@ -29,7 +30,8 @@ type Patience struct {
 // Quorum is what a leader knows about its voters.
 type Quorum struct {
 	Voters
-	// Connected says that the connections to a majority have lasted since its last answers.
+	// Connected says that a majority of the voters are connected, each without an interruption
+	// since its last answer.
 	Connected bool
 	// Hop is the scheduling delay between the leader and the voters.
 	Hop time.Duration
@@ -40,15 +42,18 @@ func NewPatience(raftTicks int) Patience {
 	return Patience{timeout: raftTicks, activeUntil: make(map[uint64]int)}
 }
 
-// IsSilent reports whether the leader must send no heartbeat, and neither propose, read nor end sessions.
+// IsSilent reports whether the leader is silent. A silent leader must not send heartbeats, propose,
+// serve reads or end sessions.
 func (p *Patience) IsSilent() bool { return p.since != 0 }
 
-// HasLostMajority reports whether the leader would have stepped down without its patience.
+// HasLostMajority reports whether the leader would have stepped down by now if Patience did not
+// hold back raft's ticks.
 func (p *Patience) HasLostMajority(hop, now time.Duration) bool {
 	return p.IsSilent() && now-p.since >= timeouts.Election/2+hop
 }
 
-// IsActive reports whether a member has answered recently enough for raft's next tick.
+// IsActive reports whether a member has answered so recently that raft still counts it as active at
+// the next tick.
 func (p *Patience) IsActive(id uint64) bool { return p.ticks < max(p.activeUntil[id], p.timeout-1) }
 
 // Answered notes the answer of a member in this term.
@@ -61,8 +66,8 @@ func (p *Patience) Forget(id uint64) { delete(p.activeUntil, id) }
 // may need its vote.
 func (p *Patience) Challenged() { p.spent = p.IsSilent() }
 
-// Resume ends the silence if a majority is active. It then returns the time by which all sessions must
-// be extended, and otherwise 0.
+// Resume ends the silence if a majority is active. If the silence ends, Resume returns the time by
+// which all sessions must be extended. Otherwise it returns 0.
 func (p *Patience) Resume(v Voters, now time.Duration) (extension time.Duration) {
 	if p.IsSilent() && v.IsMajority(p.IsActive) {
 		extension = now - p.since + timeouts.Election

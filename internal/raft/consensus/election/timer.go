@@ -13,18 +13,19 @@ import (
 const Never time.Duration = math.MaxInt64
 
 const (
-	// patientTime is how long a late heartbeat suspends a short timeout.
+	// patientTime is how long a follower uses the default timeout instead of a shorter one, after a
+	// heartbeat has arrived late.
 	patientTime = 10 * time.Second
 	// tickParts is the number of fractions into which a tick of raft is divided. It is divisible by
 	// all numbers up to 8.
 	tickParts = 840
-	// minSteps is the minimum number of steps in an election timeout, even if the steps are
-	// delayed.
+	// minSteps is the minimum number of steps (calls of Advance) in an election timeout, even if
+	// the steps are delayed.
 	minSteps = timeouts.ElectionTicks / timeouts.HeartbeatTicks
 	// timeoutsPerTTL limits the timeout to a sixth of the shortest session. Raft may wait for two
 	// timeouts, which leaves two thirds of the TTL for the last renewal and the election.
 	timeoutsPerTTL = 6
-	// maxResponse is the answer time that leads to timeouts.MaxElection.
+	// maxResponse is the response time at which the election timeout reaches timeouts.MaxElection.
 	maxResponse = timeouts.MaxElection * 2 / 5
 )
 
@@ -43,19 +44,20 @@ const (
 type Facts struct {
 	Role Role
 	Term uint64
-	// Hop is the scheduling delay between this node and its leader, or the voters if it has none.
+	// Hop is the scheduling delay between this node and its leader. If there is no leader, Hop is
+	// the delay between this node and the voters.
 	Hop time.Duration
-	// Others is the scheduling delay and fsync of the fastest majority that this node can form without its
-	// leader, or Never.
+	// Others is the scheduling delay plus the fsync time of the fastest majority that this node can
+	// form without its leader. It is Never if there is no such majority.
 	Others time.Duration
 	// ShortestTTL is a lower bound for the TTLs of the sessions of all nodes.
 	ShortestTTL time.Duration
 }
 
-// Timer decides when raft's ticks happen. Raft counts them: a follower that hears nothing for its
-// election timeout campaigns, and a leader that hears nothing from a majority steps down. If
-// answers always took longer than that, no leader could stay in office. So the timer ticks less
-// often while a majority is slow.
+// Timer decides when raft's ticks happen. Raft measures its election timeout in ticks: a follower
+// that hears nothing for that timeout campaigns, and a leader that hears nothing from a majority
+// steps down. If answers always took longer than the timeout, every leader would be deposed. So the
+// timer ticks less often while a majority is slow.
 type Timer struct {
 	// own is this node's configured election timeout. leaders is the timeout that the leader has
 	// announced in the term leadersTerm.
@@ -66,14 +68,15 @@ type Timer struct {
 
 	// response is how long a majority takes to answer the leader.
 	response time.Duration
-	// redials means that a connection was lost, and no heartbeat has been measured since. The next
-	// heartbeat takes up to three round trips longer.
+	// redials means that a connection was lost, and no heartbeat has been measured after that loss.
+	// The next heartbeat takes up to three round trips longer.
 	redials bool
-	// since is when the leader was lost or, if that is later, when a member last reconnected.
+	// since is the later of two times: when the leader was lost, and when a member last
+	// reconnected.
 	since time.Duration
 
 	parts    int           // the progress towards raft's next tick, which is due at tickParts
-	stepped  time.Duration // the last step
+	stepped  time.Duration // the time of the last step
 	nextTick time.Duration // when the replica's next tick is due
 }
 
@@ -103,7 +106,7 @@ func (t *Timer) SetLeaders(timeout time.Duration, term uint64) {
 
 // NoteGap records the time between two heartbeats. If the gap exceeds a short configured timeout,
 // but not the default, the timer uses the default for a while. Otherwise every leader would be
-// deposed before it could measure such delays.
+// deposed before it could measure how slow its heartbeats are.
 func (t *Timer) NoteGap(gap, now time.Duration) {
 	if gap > t.own && gap < timeouts.Election && !mutation.Bug(mutation.StayImpatient) {
 		t.patientUntil = now + patientTime
@@ -113,17 +116,18 @@ func (t *Timer) NoteGap(gap, now time.Duration) {
 // Redial notes that a connection was closed.
 func (t *Timer) Redial() { t.redials = true }
 
-// LeaderLost is called with the last facts about a leader that is gone. It removes that leader's
-// scheduling delay from the response, so that the next campaigns are not slowed by it.
+// LeaderLost is called with the last facts about a leader that is gone. It subtracts that leader's
+// scheduling delay from the response, so that the delay does not slow the next campaigns.
 func (t *Timer) LeaderLost(f Facts, now time.Duration) {
 	_, t.response = t.needed(f)
 	t.since = now
 }
 
-// Connected notes a new connection to a member. There may be a majority now, so elections are fast again.
+// Connected notes a new connection to a member. This node might reach a majority now, so the
+// timeout loses what it has gained during the time without a leader.
 func (t *Timer) Connected(now time.Duration) { t.since = now }
 
-// Timeout returns the present election timeout. Raft campaigns after one to two of them.
+// Timeout returns the current election timeout. Raft campaigns after one to two times this timeout.
 func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	hop, response := t.needed(f)
 
@@ -138,26 +142,29 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 		return f.withinSessions(timeout+late.RaftRound*hop, timeout+late.RaftRound*f.Hop)
 	}
 
-	// The leader's heartbeats are only as frequent as its own setting requires.
+	// The leader sends heartbeats only as often as the leader's configured timeout requires, so a
+	// follower cannot use a shorter timeout than the leader.
 	timeout := timeouts.Election
 	if t.leadersTerm == f.Term && now >= t.patientUntil {
 		timeout = max(t.own, t.leaders)
 	}
 	generous := t.stretch(timeout, t.heartbeat(t.response), 0) + late.RaftRound*f.Hop
 
-	// The response includes the delays, once it has been measured with them.
+	// A response that was measured under load already includes the scheduling delays. So take the
+	// higher of the two timeouts, instead of adding the delays again.
 	least := max(t.stretch(timeout, t.heartbeat(response), 0), timeout+late.RaftRound*hop)
 	return f.withinSessions(least, generous)
 }
 
-// withinSessions chooses a timeout between least, which an election needs, and generous, which
-// allows for all busy voters. It takes the longest one that the shortest session permits.
+// withinSessions chooses a timeout between least and generous. least is the timeout that an
+// election needs, and generous allows for all busy voters. The result is the longest timeout in
+// that range that the shortest session permits.
 func (f Facts) withinSessions(least, generous time.Duration) time.Duration {
 	return min(generous, max(least, f.ShortestTTL/timeoutsPerTTL))
 }
 
-// needed returns the scheduling delay and the response of the voters that an election needs. If a
-// majority is not busy, the delay of the busy node does not count.
+// needed returns the scheduling delay and the response of the voters that an election needs. If the
+// voters that are not busy form a majority, the delay of a busy node does not count.
 func (t *Timer) needed(f Facts) (hop, response time.Duration) {
 	if !timeouts.IsPunctual(f.Others, f.Hop) {
 		return f.Hop, t.response
@@ -173,8 +180,9 @@ func (t *Timer) heartbeat(response time.Duration) time.Duration {
 	return response
 }
 
-// stretch lengthens a timeout when a round takes almost half of it. It also grows with the time
-// without a leader, because elections fail if votes take longer.
+// stretch lengthens a timeout if a round of messages takes almost half of the timeout. The result
+// also grows with the time without a leader, because elections keep failing while votes take longer
+// than the timeout.
 func (t *Timer) stretch(timeout, round, leaderless time.Duration) time.Duration {
 	n := 1 + round/(timeout*2/5) + leaderless/(2*timeout)
 	return min(n*timeout, max(timeouts.MaxElection, t.response*5/2))
@@ -193,7 +201,8 @@ func (t *Timer) Advance(timeout, delay, now time.Duration) (ticks int) {
 	return ticks
 }
 
-// TickIsDue reports whether a step is also a tick of the replica.
+// TickIsDue reports whether the current step is also a tick of the replica, which ticks once per
+// timeouts.Tick.
 func (t *Timer) TickIsDue(now time.Duration) bool {
 	if t.Step() < timeouts.Tick && now+t.Step()/2 < t.nextTick {
 		return false
@@ -204,8 +213,9 @@ func (t *Timer) TickIsDue(now time.Duration) bool {
 	return true
 }
 
-// Estimate returns how long a member takes to answer, after another sample. It follows slow samples at
-// once and fast ones gradually. hop is the scheduling delay between the two nodes.
+// Estimate updates the estimate of how long a member takes to answer with a new sample, and returns
+// the result. The estimate rises to a slower sample at once, and falls towards a faster sample
+// gradually. hop is the scheduling delay between the two nodes.
 func Estimate(estimate, sample, hop time.Duration) time.Duration {
 	sample = limit(sample, hop)
 	return max(sample, estimate-(estimate-sample)/4)

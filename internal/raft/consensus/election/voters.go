@@ -5,17 +5,20 @@ import (
 	"time"
 )
 
-// MaxVoters is the usual limit of voters. Lists of that capacity stay on the stack.
+// MaxVoters is the usual maximum number of voters. Slices with this constant capacity can be
+// allocated on the stack.
 const MaxVoters = 5
 
-// Voters are the Raft IDs of the voters. Outgoing is empty outside a joint change, in which a majority
-// must be one of both lists.
+// Voters are the Raft IDs of the voters. During a joint change of the configuration, Incoming has
+// the new voters and Outgoing has the old voters, and a decision needs a majority of each list. At
+// other times, Outgoing is empty.
 type Voters struct {
 	Self               uint64 // this node, which need not vote
 	Incoming, Outgoing []uint64
 }
 
-// IsMajority reports whether this node and the other voters that match are a majority.
+// IsMajority reports whether this node and the other voters for which match returns true form a
+// majority.
 func (v Voters) IsMajority(match func(id uint64) bool) bool {
 	return v.MajorityTime(func(id uint64) time.Duration {
 		if match(id) {
@@ -25,8 +28,8 @@ func (v Voters) IsMajority(match func(id uint64) bool) bool {
 	}) == 0
 }
 
-// MajorityTime returns how long the fastest majority takes, given the time of each other voter. This
-// node takes no time.
+// MajorityTime returns how long the fastest majority takes. The function of returns the time of
+// each other voter. This node's own time counts as 0.
 func (v Voters) MajorityTime(of func(id uint64) time.Duration) time.Duration {
 	return max(v.median(v.Incoming, of), v.median(v.Outgoing, of))
 }

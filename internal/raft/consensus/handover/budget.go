@@ -11,8 +11,8 @@ import (
 const moveCost = 5 * time.Minute
 
 // moveDelays says how long another voter must have been better than the leader before leadership
-// moves. The index is the number of recent moves. Moves are limited because each one interrupts
-// writes, and restarts the TTLs of dead holders (S11).
+// moves. The index is the number of recent moves. Moves are limited because each move interrupts
+// writes, and restarts the TTLs of sessions whose holders have died (S11).
 var moveDelays = [...]time.Duration{timeouts.Report / 2, timeouts.Report / 2, 7 * time.Second, 30 * time.Second, moveCost}
 
 // Account is a kind of move. Each account counts its moves separately, so that moves for speed
@@ -26,17 +26,17 @@ const (
 	free // for moves that are never counted
 )
 
-// Budget counts the recent moves of the whole cluster. Reports carry it to the next leader. The zero value
-// has seen no move.
+// Budget counts the recent moves of the whole cluster. The voters' reports carry the counts to the
+// next leader. The zero value has counted no moves.
 type Budget struct {
-	paid [free + 1]time.Duration // when all moves are forgotten
+	paid [free + 1]time.Duration // by account, the time at which all its moves are forgotten
 }
 
 // Debt returns the time until all moves of an account are forgotten.
 func (b *Budget) Debt(a Account, now time.Duration) time.Duration { return max(0, b.paid[a]-now) }
 
-// Adopt takes over the debt that another node reports, if it includes a move that this node has not
-// counted. It ignores a small difference, which comes from the age of the report.
+// Adopt takes over the debt that another node reports, if that debt includes a move that this node
+// has not counted. Adopt ignores a small difference, which comes from the age of the report.
 func (b *Budget) Adopt(a Account, debt, now time.Duration) {
 	if debt > b.Debt(a, now)+moveCost/10 && !mutation.Bug(mutation.ForgetMoves) {
 		b.paid[a] = now + min(debt, moveCost*time.Duration(len(moveDelays)))

@@ -1,29 +1,31 @@
-// Package handover decides whether leadership moves, and to whom (S21, S22). Raft keeps a leader while a
-// majority answers its heartbeats, even if it works badly. So the leader compares itself with the other
-// voters. If none is better, nothing moves.
+// Package handover decides whether leadership moves, and to whom (S21, S22). Raft keeps a leader
+// while a majority answers its heartbeats, even if that leader works badly. So the leader compares
+// itself with the other voters. If no voter is better, leadership does not move.
 //
 // # Reasons
 //
-// The first of these reasons that is due applies. In a busy program, all times grow with the
-// scheduling delay.
+// Leadership moves for the first of these reasons that holds and whose waiting time is over. Some
+// waiting times come from an account of the budget, which is described below. In a busy program,
+// all times grow with the scheduling delay.
 //
 //   - NoMajority: the leader reaches no majority, and a voter with an up-to-date log reaches one.
 //     The move begins after 0.25 s.
 //   - FewerLinks: the leader cannot reach some voter, and a voter with an up-to-date log reaches
-//     more voters. The move waits for the budget's account Links.
+//     more voters. The account Links sets the waiting time.
 //   - SlowDisk: the leader has waited 1.25 s for its disk, while a majority has already stored the
-//     entries. Any voter can take over. The move waits for the account Speed.
+//     entries. Any voter can take over. The account Speed sets the waiting time.
 //   - Busy: the leader's scheduling delay is 50 ms or more, and a voter's delay is at most a
-//     quarter of that. The move waits 3 s, plus the wait of the account Speed.
+//     quarter of the leader's. The move waits 3 s, plus the waiting time of the account Speed.
 //   - Requested: the leader is stopping or is about to become a learner, or an operator has asked
 //     for a transfer. One of the voters that the request names takes over at once.
 //
-// NoMajority and FewerLinks rely on the voter's reports. They need a report that confirms the
-// difference after the waiting time.
+// NoMajority and FewerLinks rely on the other voter's reports. The move begins only if a report
+// from after the waiting time confirms that the voter still reaches more voters than the leader.
 //
 // Busy has further conditions. All sessions must be long enough to outlast the election. The
-// voter's links must be fast enough. So must its disk: its latest fsyncs of the last 30 s may be
-// slower than the leader's by three times the leader's scheduling delay, and by 500 ms at most.
+// voter's links and its disk must be fast enough. For the disk, the voter's latest fsyncs of the
+// last 30 s are compared with the leader's. The voter's fsyncs are allowed to take longer by three
+// times the leader's scheduling delay, but by no more than 500 ms.
 //
 // # The successor
 //
@@ -42,10 +44,10 @@
 //
 // # The budget
 //
-// The whole cluster shares one [Budget], which counts recent moves in two accounts. The more moves
-// an account has, the longer the next one waits: 0.25 s for the first two, then 7 s, 30 s and five
-// minutes. Each account forgets one move every five minutes. A move counts when it begins, because
-// even a failed one interrupts writes.
+// The whole cluster shares one [Budget], which counts recent moves in two accounts, Links and
+// Speed. The more moves an account has, the longer the next move waits: 0.25 s for the first two,
+// then 7 s, 30 s and five minutes. Each account forgets one move every five minutes. A move counts
+// when it begins, because even a failed move interrupts writes.
 //
 // The scripts in testdata show each reason. Nothing here blocks, reads a clock, or is safe for
 // concurrent use.

@@ -13,17 +13,19 @@ import (
 type Facts struct {
 	// Others are the other voters.
 	Others []Voter
-	// Majority is the number of voters that can commit, and Reach how many the leader may still reach.
-	// Both count the leader.
+	// Majority is the number of voters that a commit needs. Reach is the number of voters whose
+	// links to the leader are not known to fail. Both numbers include the leader.
 	Majority, Reach int
-	// ProbeLead is how much earlier than the other voters the leader may have found a blocked link.
+	// ProbeLead is how much earlier than the other voters the leader might have found a link that
+	// loses large packets.
 	ProbeLead time.Duration
 	// Distance is the shortest round trip to a majority.
 	Distance time.Duration
 
-	// Delay is the leader's scheduling delay. Peak includes single pauses.
+	// Delay is the leader's scheduling delay. Peak is the same delay, but includes isolated pauses.
 	Delay, Peak time.Duration
-	// Write is the age of the leader's write to its disk, 0 unless a majority is ahead of that disk.
+	// Write is how long the leader's current write to its disk has taken so far. It is 0 unless a
+	// majority has stored entries that the leader's disk lacks.
 	Write time.Duration
 	// Sync is how long the leader's latest fsyncs took, including its scheduling delay.
 	Sync time.Duration
@@ -36,13 +38,14 @@ type Voter struct {
 	ID       uint64
 	Verdict  verdict.Verdict
 	Stopping bool
-	// Match is the last index that it has stored.
+	// Match is the last index that the voter has stored.
 	Match uint64
-	// Silence is the time since the leader has heard it, and Distance the shortest round trip to it.
+	// Silence is the time since the leader last heard from the voter. Distance is the shortest
+	// round trip to the voter.
 	Silence, Distance time.Duration
-	// Response is how long it takes to answer at present, including scheduling delays.
+	// Response is how long the voter currently takes to answer, including scheduling delays.
 	Response time.Duration
-	// Blocked says that the leader's entries do not reach it.
+	// Blocked says that the leader's entries do not reach the voter.
 	Blocked bool
 
 	// Reach is the number of voters that this voter certainly reaches. It is 0 if this voter and
@@ -51,25 +54,27 @@ type Voter struct {
 	// Behind means that, at its last report, the voter still lacked entries that were committed
 	// before its previous report.
 	Behind bool
-	// ReportAge is the time since that report, and Sync how long its latest fsyncs took.
+	// ReportAge is the time since the voter's last report. Sync is how long the voter's latest
+	// fsyncs took.
 	ReportAge, Sync time.Duration
 
 	// Delay is the voter's scheduling delay. Election is the scheduling delay of the fastest
-	// majority that can elect it.
+	// majority that can elect the voter.
 	Delay, Election time.Duration
 	// EarlierRelease means that the voter runs a release that reports no scheduling delay.
 	EarlierRelease bool
 }
 
-// IsSound reports whether the leader has no reason to move, given the number of voters. It ignores Others.
+// IsSound reports whether the leader has no reason to hand over leadership, given the number of
+// voters. It ignores f.Others.
 func (f *Facts) IsSound(voters int) bool {
 	return f.Reach == voters && f.Delay < timeouts.Tick && f.Write < timeouts.SlowWrite
 }
 
-// round returns what scheduling delays add to a question to a voter and its answer.
+// round returns the time that scheduling delays add to a round trip between the leader and a voter.
 func (f *Facts) round(v *Voter) time.Duration { return late.RaftRound * max(f.Peak, v.Delay) }
 
-// voter returns nil if there is no such voter.
+// voter returns the voter with this ID from f.Others, or nil if there is no such voter.
 func (f *Facts) voter(id uint64) *Voter {
 	if i := slices.IndexFunc(f.Others, func(v Voter) bool { return v.ID == id }); i >= 0 {
 		return &f.Others[i]

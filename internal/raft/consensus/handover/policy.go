@@ -8,23 +8,23 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Move is a hand-over.
+// Move is a transfer of leadership to another voter.
 type Move struct {
 	Reason Reason
 	To     uint64
 	// Forced means that the election begins at once. A normal transfer waits until the voter has
-	// the whole log, which may never arrive. Forcing is safe: only a candidate with all committed
-	// entries gets votes.
+	// the whole log, but over a broken link the log might never arrive. Forcing is safe: only a
+	// candidate with all committed entries gets votes.
 	Forced bool
 }
 
-// Policy has the decisions of one term.
+// Policy decides on the moves of one leader during one term.
 type Policy struct {
 	budget *Budget
 	// since records when each voter became better than the leader, for each reason.
 	since map[comparison]time.Duration
 
-	successor uint64 // of raft's transfer in progress, or 0
+	successor uint64 // the target of raft's transfer in progress, or 0
 	began     time.Duration
 }
 
@@ -39,7 +39,8 @@ func NewPolicy(budget *Budget) Policy { return Policy{budget: budget} }
 // Decide returns the move that is due, if there is one. The leader calls it on each tick, and after each
 // report.
 func (p *Policy) Decide(f *Facts, now time.Duration) (move Move, ok bool) {
-	// A transfer that can succeed is left alone. On slow disks, it outlasts several reports.
+	// Do not interrupt a transfer that can still succeed. On slow disks, several reports arrive
+	// during one transfer.
 	next := f.voter(p.successor)
 	moving := next != nil && !next.Blocked && f.Reach >= f.Majority
 
@@ -56,7 +57,8 @@ func (p *Policy) Decide(f *Facts, now time.Duration) (move Move, ok bool) {
 // Reset forgets all comparisons. The leader calls it instead of Decide while Facts.IsSound is true.
 func (p *Policy) Reset() { p.since = nil }
 
-// compare returns the voters that are better for one reason, and notes since when.
+// compare returns the voters that are better than the leader for one reason. It records in p.since
+// when each of these voters became better.
 func (p *Policy) compare(f *Facts, reason Reason, former map[comparison]time.Duration, now time.Duration) (better []candidate) {
 	rule := rules[reason]
 	for i := range f.Others {
@@ -112,7 +114,7 @@ func (p *Policy) IsTransferring() bool { return p.successor != 0 }
 
 // Prolong is called when raft's transfer has timed out. It returns the successor if the transfer
 // should be tried again, and otherwise 0. A successor that still answers gets more time, because
-// its disk may need that to store the last entries.
+// its disk might still be storing the last entries.
 func (p *Policy) Prolong(f *Facts, now time.Duration) uint64 {
 	if v := f.voter(p.successor); v == nil || !isPrompt(f, v) || now-p.began >= timeouts.SlowWrite+f.round(v) {
 		p.successor = 0

@@ -33,7 +33,8 @@ type rule struct {
 	wait func(f *Facts, v *Voter) time.Duration
 }
 
-// rules has the reasons that the leader finds by itself.
+// rules has a rule for each reason that the leader detects by itself, that is, all except
+// Requested.
 var rules = [Requested]rule{
 	NoMajority: {
 		account: free,
@@ -50,7 +51,7 @@ var rules = [Requested]rule{
 		better:  func(f *Facts, _ *Voter) bool { return f.Write >= timeouts.SlowWrite+late.RaftRound*f.Peak },
 		wait:    func(*Facts, *Voter) time.Duration { return 0 },
 	},
-	Busy: { // each call of each node waits for the leader's scheduling delay
+	Busy: { // the leader's scheduling delay slows every call on every node
 		account: Speed,
 		better:  func(f *Facts, v *Voter) bool { return hasTime(f, v) && isNoWorse(f, v) },
 		wait:    untilStretched,
@@ -61,15 +62,16 @@ func reachesMore(f *Facts, v *Voter) bool {
 	return v.Reach > f.Reach && v.Reach >= f.Majority && !v.Behind && !mutation.Bug(mutation.KeepLeader)
 }
 
-// outdated returns how old the information in a voter's Reach may be. A busy voter notices a dead
-// peer one round late, and needs another round to report it.
+// outdated returns the maximum age of the information in a voter's Reach. A busy voter notices a
+// dead peer one round trip late, and needs another round trip to report the loss.
 func outdated(f *Facts, v *Voter) time.Duration { return v.ReportAge + 2*f.round(v) }
 
 func hasTime(f *Facts, v *Voter) bool {
 	return !v.EarlierRelease && timeouts.IsPunctual(v.Delay, f.Delay)
 }
 
-// isNoWorse reports whether the links and the disk of a voter cost less than the leader's delay does.
+// isNoWorse reports whether a voter's links and disk would slow the cluster less than the leader's
+// scheduling delay does now.
 func isNoWorse(f *Facts, v *Voter) bool {
 	ownSync, gain := max(0, f.Sync-f.Delay), min(late.RaftRound*f.Delay, timeouts.SlowSync)
 	return v.Verdict == verdict.Works &&
@@ -78,24 +80,28 @@ func isNoWorse(f *Facts, v *Voter) bool {
 		v.Sync <= min(ownSync+gain, timeouts.SlowWrite)
 }
 
-// untilStretched returns the wait before a move away from a busy leader. If the election needs busy
-// voters, the wait is unlimited until the sessions have stretched enough to outlast it.
+// untilStretched returns how long a busy leader waits before it hands over to v. If v needs the
+// votes of busy voters, the election will be slow. The wait is then unlimited, until the nodes have
+// stretched (lengthened) the TTLs of their sessions enough to outlast that election.
 func untilStretched(f *Facts, v *Voter) time.Duration {
 	if f.ShortestTTL < timeouts.Slowness(v.Election, 0) {
 		return math.MaxInt64
 	}
-	// The voter may have become just as busy at the same moment, and needs a round to report that.
+	// The voter might have become just as busy at the same moment as the leader, and needs a round
+	// trip to report its new delay.
 	return max(timeouts.Lasting, late.RaftRound*f.Delay) + 2*late.RaftWrite*v.Election
 }
 
-// canLead reports whether a hand-over to a voter can begin. Raft accepts no proposals during one.
+// canLead reports whether a hand-over to a voter can begin. The check matters because Raft accepts
+// no proposals during a hand-over.
 func canLead(v *Voter) bool { return v.Match > 0 && v.Verdict != verdict.Silent && !v.Stopping }
 
 // isPrompt reports whether a voter has answered the latest heartbeats.
 func isPrompt(f *Facts, v *Voter) bool { return v.Silence < timeouts.Election/2+f.round(v) }
 
 // cost says how much a voter would slow the cluster as its leader, in ticks. A leader's scheduling
-// delay and distance slow all calls. Its disk slows only its own calls, and so has less weight.
+// delay and distance slow the calls of all nodes. A leader's disk slows only the leader's own
+// calls, and so has less weight.
 func cost(f *Facts, v *Voter) uint64 {
 	distance := max(v.Distance, v.Response-f.round(v))
 	return timeouts.Ticks(late.RaftRound*(v.Delay+distance) + max(0, v.Sync))
@@ -107,8 +113,8 @@ type candidate struct {
 	due bool
 }
 
-// best returns the best successor. That may be a candidate that is not due yet: waiting for it is
-// better than moving twice.
+// best returns the best successor, even if that candidate is not due yet. Waiting for the best
+// candidate is better than moving leadership twice.
 func best(f *Facts, all []candidate) candidate {
 	if len(all) == 0 {
 		return candidate{}

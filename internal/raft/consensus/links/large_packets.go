@@ -11,21 +11,22 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// On a path with a wrong MTU, the first large entry or proposal stalls the bulk connection, so the
-// marks behind it do not arrive. When the receiver reports missing marks, the sender probes the
-// path with large packets. If those are lost too, the link counts as blocked until a probe
-// succeeds.
+// On a path with a wrong MTU, the first large entry or proposal stalls the bulk connection. The
+// marks behind it, numbered frames that voters send regularly, then do not arrive. When the
+// receiver reports missing marks, the sender probes the path with large packets. If these packets
+// are lost too, the link counts as blocked until a probe succeeds.
 //
 // While any link is blocked, all voters probe all their links. Otherwise a voter would look like a
 // better leader merely because its links have not carried large packets yet.
 
 const (
-	// The pauses after a probe that has failed, and after one that has passed.
+	// blockedPause is the time until the next probe if the link is blocked. passedPause applies if
+	// the link is not blocked.
 	blockedPause = time.Second
 	passedPause  = 5 * time.Second
 )
 
-// recheck finds out when a blocked link works again.
+// recheck probes a blocked link again, to find out when the link is repaired.
 func (s *Monitor) recheck(p *Link) {
 	matters := s.roles.Leader == s.id || s.roles.votes(s.id) && s.roles.votes(p.GetRaftId())
 	if p.blocked = p.blocked && matters && s.Hears(p); p.blocked {
@@ -50,7 +51,8 @@ func (s *Monitor) retryBlocked() {
 	}
 }
 
-// Probe checks on a new connection whether large packets reach a member, unless it is too early.
+// Probe checks on a new connection whether large packets reach a member. It does nothing while a
+// probe is under way, or during the pause after a probe.
 func (s *Monitor) Probe(p *Link) {
 	if !p.probing && s.now >= p.nextProbe && !mutation.Bug(mutation.TrustHeartbeats) {
 		s.beginProbe(p)
@@ -88,19 +90,20 @@ func (s *Monitor) probed(p *Link, err error, lagging bool) {
 	case p.blocked && !was:
 		s.log.Warn("large packets do not arrive; check the MTU", "to", p.GetName(), "error", err)
 		s.probeAll()
-		s.sendReports() // so that the others probe before the leader compares
+		s.sendReports() // so that the other voters probe before the leader compares their reach
 	case !p.blocked && was:
 		s.log.Info("large packets arrive again", "to", p.GetName())
 		s.retryBlocked()
 		s.SendReport(p)
 	case err == nil && p.gaps > 1: // the path works, so the bulk connection itself is stuck
 		p.RenewBulk()
-	case unsure: // the member counts this link again only after a report without Unsure
+	case unsure: // the member leaves this link out of its Reach until it gets a report without Unsure
 		s.SendReport(p)
 	}
 }
 
-// isUnsure reports whether a probe is under way that does not just repeat a recent one.
+// isUnsure reports whether a probe is under way on a link that has no recent result from an earlier
+// probe.
 func (s *Monitor) isUnsure(p *Link) bool {
 	return p.probing && (p.nextProbe == 0 || s.now-p.nextProbe > passedPause)
 }
@@ -119,7 +122,8 @@ func (s *Monitor) FlowsFrom(p *Link) bool {
 	return p.flowed != 0 && s.now-p.flowed < timeouts.MarkSilence
 }
 
-// FlowsTo reports whether a member has just reported that much data from this node has arrived.
+// FlowsTo reports whether a member has just reported that it has received at least FlowingBytes
+// from this node.
 func (s *Monitor) FlowsTo(p *Link) bool {
 	return p.report.Flowing && s.now-p.reportedAt < timeouts.Stale
 }
@@ -139,8 +143,8 @@ func (s *Monitor) blockedVoters() (blocked []uint64) {
 	return blocked
 }
 
-// DescribeBlocked returns a problem if lost large packets cut this voter off from the leader or
-// from a majority, and otherwise "".
+// DescribeBlocked describes the problem if lost large packets cut this voter off from the leader or
+// from a majority. Otherwise it returns "".
 func (s *Monitor) DescribeBlocked() string {
 	ids := s.blockedVoters()
 	if len(ids) == 0 || !slices.Contains(ids, s.roles.Leader) && !s.IsIsolated() {

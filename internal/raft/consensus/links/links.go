@@ -32,11 +32,11 @@ import (
 )
 
 const (
-	// busyBytes shows that a bulk connection carries data. An idle connection receives fewer bytes
-	// than this between two reports.
+	// busyBytes is the amount of data that shows that a bulk connection is in use. An idle
+	// connection receives fewer bytes than this between two reports.
 	busyBytes = 1 << 10
-	// FlowingBytes shows that large packets get through. A link that loses them delivers fewer
-	// bytes than this in the time of three reports.
+	// FlowingBytes is the amount of data that shows that large packets get through. A link that
+	// loses large packets delivers fewer bytes than this in three intervals between reports.
 	FlowingBytes = 4 << 10
 )
 
@@ -50,9 +50,9 @@ type Host interface {
 	Response() time.Duration
 	// NewReport returns this node's report, with the fields about links left unset.
 	NewReport() Report
-	// ProbeLarge sends large packets to a member on a new connection, in the background. It calls
-	// done in the Raft loop. lagging reports whether this node is lagging behind the log at that
-	// time.
+	// ProbeLarge sends large packets to a member on a new connection, in the background. It then
+	// calls done in the Raft loop. lagging reports whether this node is lagging behind the log when
+	// done is called.
 	ProbeLarge(id uint64, done func(err error, lagging bool))
 }
 
@@ -90,9 +90,9 @@ type Monitor struct {
 	late  *late.Meter
 	log   *slog.Logger
 
-	// now is the monitor's own clock: how long the Raft loop had run at the last tick. It skips
-	// long pauses of this process, so that they do not count as silence of other nodes. All times
-	// in this package use this clock, unless they say otherwise.
+	// now is the monitor's own clock: how long the Raft loop had run at the last tick. This clock
+	// skips long pauses of this process, so that a pause does not count as silence of other nodes.
+	// All times in this package use this clock, unless their comments say otherwise.
 	now        time.Duration
 	ticked     time.Duration // the last tick, by the replica's clock
 	paused     time.Duration // when the last long pause was skipped
@@ -142,7 +142,8 @@ type Link struct {
 	reportedAt  time.Duration
 	reportClock time.Duration // the same moment by the replica's clock
 	incarnation uint64        // of the process that sent the report; 0 before the first
-	// unlinked counts the consecutive reports without Linked, and gaps those with Gap.
+	// unlinked counts the consecutive reports without Linked. gaps counts the consecutive reports
+	// with Gap.
 	unlinked, gaps int
 
 	heard     time.Duration // when a message, a report or busyBytes of bulk data last arrived
@@ -156,9 +157,9 @@ type Link struct {
 	// blocked means that a probe with large packets has failed, although small messages from the
 	// member arrive. See large_packets.go.
 	blocked, probing bool
-	competed         bool // the member has reported Flowing during the probe
+	competed         bool // the member has reported Flowing, so other data competed with the probe
 	nextProbe        time.Duration
-	probes           int // the number of probes begun; only the last one's failure counts
+	probes           int // the number of probes begun; a failure counts only for the latest probe
 }
 
 // Report returns the member's latest report, or the zero value.
@@ -177,12 +178,13 @@ func (p *Link) sendsReports() bool {
 	return p.incarnation != 0 && p.incarnation == p.Incarnation()
 }
 
-// Patience returns how long a member may be silent.
+// Patience returns how long a member can be silent before its link counts as broken.
 func (s *Monitor) Patience(p *Link) time.Duration {
 	return max(timeouts.LinkSilence, timeouts.FreshReport+2*s.host.Response()) + s.lateness(p)
 }
 
-// lateness returns what scheduling delays add to the time between two frames of a member (S22).
+// lateness returns the time that scheduling delays add to the gap between two frames from a member
+// (S22).
 func (s *Monitor) lateness(p *Link) time.Duration {
 	return late.RaftRound * s.hop(p)
 }
@@ -200,7 +202,7 @@ func (s *Monitor) Slowness(p *Link) time.Duration {
 	return p.report.Slowness
 }
 
-// Silence returns the time since a member was heard.
+// Silence returns the time since this node last heard from a member.
 func (s *Monitor) Silence(p *Link) time.Duration { return s.now - p.heard }
 
 // Hears reports whether the link from a member works.
@@ -210,7 +212,7 @@ func (s *Monitor) hasFreshReport(p *Link) bool {
 	return p.sendsReports() && s.now-p.reportedAt < timeouts.FreshReport+s.lateness(p)
 }
 
-// Evidence returns what the link to a member adds to its verdict.
+// Evidence returns the facts about the link to a member that go into the verdict on that member.
 func (s *Monitor) Evidence(p *Link) verdict.Evidence {
 	deaf := s.hasFreshReport(p) && p.unlinked > 1 && !p.report.Blocked
 	return verdict.Evidence{
@@ -230,15 +232,16 @@ func (s *Monitor) MayReach(p *Link) bool {
 }
 
 // surelyReaches reports whether a fresh report shows that the link to a voter works. The report
-// must also be fresh by the replica's clock. The monitor's clock advances slowly on a busy node, so
-// by that clock alone a dead voter would count as reachable for a long time.
+// must be fresh by both the monitor's clock and the replica's clock. The monitor's clock advances
+// slowly on a busy node, so by that clock alone a dead voter would count as reachable for a long
+// time.
 func (s *Monitor) surelyReaches(p *Link) bool {
 	recent := s.ticked-p.reportClock < timeouts.FreshReport+s.lateness(p)
 	return recent && s.hasFreshReport(p) && !s.isUnsure(p) && !p.report.Unsure && s.MayReach(p)
 }
 
-// Count returns the number of voters for which match is true. It always counts this node, if it
-// votes.
+// Count returns the number of voters for which match is true. If this node votes, it is always
+// counted.
 func (s *Monitor) Count(match func(*Link) bool) (n int) {
 	for _, id := range s.roles.Voters {
 		if p := s.host.Link(id); id == s.id || p != nil && match(p) {
@@ -251,7 +254,8 @@ func (s *Monitor) Count(match func(*Link) bool) (n int) {
 // IsMajority reports whether this number of voters is a majority.
 func (s *Monitor) IsMajority(voters int) bool { return 2*voters > len(s.roles.Voters) }
 
-// IsUp reports whether a member with a connection counts as connected in the status.
+// IsUp reports whether the status shows a member as connected, given that a connection to the
+// member is open.
 func (s *Monitor) IsUp(p *Link) bool {
 	switch {
 	case s.roles.Leader == 0 && p.heard <= s.leaderSeen:
@@ -270,7 +274,8 @@ func (s *Monitor) IsUnheard() bool {
 	return p != nil && p.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > timeouts.LinkSilence+s.lateness(p)
 }
 
-// Problem returns "" unless a link keeps this node from working.
+// Problem describes the fault of a link that keeps this node from working. It returns "" if there
+// is no such fault.
 func (s *Monitor) Problem() string {
 	lost := s.DescribeBlocked()
 	if lost == "" && s.IsUnheard() {
@@ -337,7 +342,7 @@ func (s *Monitor) sendMark(p *Link) {
 	p.Send(link.KindMark, binary.AppendUvarint(nil, p.marksSent))
 }
 
-// SendReport sends a member a report now.
+// SendReport sends a report to a member now.
 func (s *Monitor) SendReport(p *Link) {
 	r := s.host.NewReport()
 	r.Linked, r.Flowing, r.Unsure = s.Hears(p) && !p.blocked, s.FlowsFrom(p), s.isUnsure(p)
@@ -359,7 +364,7 @@ func (s *Monitor) TakeReport(p *Link, r Report) {
 	p.reportClock = s.ticked
 	switch {
 	case !s.roles.votes(s.id):
-	case r.Reach == 0: // the sender considers itself a learner, so it learns about the link only from an answer
+	case r.Reach == 0: // the sender considers itself a learner, and needs an answer to judge the link
 		s.TakeComplaint(p, r)
 		s.SendReport(p)
 	case !s.roles.votes(p.GetRaftId()):
@@ -389,21 +394,22 @@ func (p *Link) record(r Report, incarnation uint64, now time.Duration) {
 
 // TakeComplaint processes a report from a node that has no vote and cannot use the leader.
 func (s *Monitor) TakeComplaint(from Peer, r Report) {
-	// Shortly after an election, a busy node still receives reports that were sent before it.
-	// Ignore those.
+	// Shortly after an election, a busy node still receives reports that were sent before the
+	// election. Ignore those reports.
 	current := s.ticked-s.leaderChanged >= late.RaftRound*s.late.Peak()
 	if r.Stranded > 0 && r.Linked && current {
 		s.stranded[from.GetRaftId()] = complaint{cmp.Or(s.roles.name(from.GetRaftId()), from.GetName()), s.now}
 	}
 
-	// The sender's writes are overdue. If the fault is at the leader, this node's large packets to
-	// the leader are lost too, so probe that link.
+	// Gap means that the sender's writes are overdue. If the fault is at the leader, this node's
+	// large packets to the leader are lost too, so probe that link.
 	if leader := s.host.Link(s.roles.Leader); r.Gap && leader != nil && leader.sendsReports() {
 		s.Probe(leader)
 	}
 }
 
-// StrandedNames returns the nodes without a vote that report that they have no leader, sorted.
+// StrandedNames returns the sorted names of the nodes that have no vote and report having no
+// leader.
 func (s *Monitor) StrandedNames() (names []string) {
 	for _, c := range s.stranded {
 		names = append(names, c.name)

@@ -20,10 +20,11 @@ type Report struct {
 	Stranded uint32
 	// Reach is the number of voters that the sender certainly reaches, including itself.
 	Reach uint8
-	// Linked means that the sender hears the receiver, and has seen no loss of large packets to it.
+	// Linked means that the sender hears the receiver, and has seen no loss of large packets on the
+	// way to the receiver.
 	Linked bool
-	// Gap means that the sender misses marks from the receiver. If the sender has no vote, it means
-	// that the sender's writes are overdue.
+	// Gap means that marks from the receiver have failed to reach the sender. If the sender has no
+	// vote, Gap means that the sender's writes are overdue.
 	Gap bool
 	// Flowing means that the sender has just received a lot of data from the receiver, which proves
 	// that large packets pass in that direction.
@@ -33,13 +34,15 @@ type Report struct {
 
 	// Unsure means that the sender is still probing whether its large packets reach the receiver.
 	Unsure bool
-	// Overloaded means that the sender is the leader and commits entries, but only after a long
-	// wait.
+	// Overloaded means that the sender is the leader and still commits entries, but proposals wait
+	// a long time for their commit.
 	Overloaded bool
-	// MoveDebt is the debt of the account handover.Links, as far as the sender knows. It limits how
-	// often leadership moves because of broken links.
+	// MoveDebt is the time until the cluster has forgotten all moves of leadership in the account
+	// handover.Links, as far as the sender knows. This debt limits how often leadership moves
+	// because of broken links.
 	MoveDebt time.Duration
-	// Failed is a member that has failed under this leader or an earlier one, or 0.
+	// Failed is the Raft ID of a member that has failed under this leader or an earlier leader, or
+	// 0. Record describes that member.
 	Failed uint64
 	Record planner.Record
 
@@ -47,9 +50,10 @@ type Report struct {
 	// SpeedDebt is the debt of the account handover.Speed, for moves away from a slow disk or a
 	// busy program.
 	SpeedDebt time.Duration
-	// Sync is how long the sender's latest fsyncs took, 0 without recent ones. Releases up to 0.7.0 lack it.
+	// Sync is how long the sender's latest fsyncs took, or 0 if there were no recent fsyncs.
+	// Releases up to 0.7.0 do not send this field.
 	Sync time.Duration
-	// Second is the sender's session.Allowance.Second. Releases up to 0.7.0 lack it.
+	// Second is the sender's session.Allowance.Second. Releases up to 0.7.0 do not send this field.
 	Second time.Duration
 }
 
@@ -63,8 +67,8 @@ type Delays struct {
 // minReportBytes is the size of a report of release 0.5.0, which ends with Blocked.
 const minReportBytes = 25
 
-// DecodeReport decodes a report of any release. It ignores fields that later releases have added,
-// and sets fields to zero that an earlier release does not send.
+// DecodeReport decodes a report of any release. It ignores fields that later releases have added.
+// Fields that an earlier release does not send are set to zero.
 func DecodeReport(body []byte) (r Report, err error) {
 	if len(body) < minReportBytes {
 		return r, fmt.Errorf("a report of %d bytes", len(body))
@@ -76,7 +80,7 @@ func DecodeReport(body []byte) (r Report, err error) {
 }
 
 // arrivals counts the data from a member on its bulk and snapshot connections. The goroutines that
-// read those connections update it, and the Raft loop reads it.
+// read those connections update the counters, and the Raft loop reads the counters.
 type arrivals struct {
 	bytes    atomic.Uint64
 	lastMark atomic.Uint64
