@@ -69,7 +69,7 @@ test: ## run the short tests; needs only Go; PACKAGES=./kv selects
 
 # All tests of all modules, the short ones with the race detector. EXCEPT=DIR,DIR leaves out packages or
 # modules, PACKAGES= the root module, and MODULES= the others.
-test-all: tools hosts-tools $(if $(BRIEF),,balancers) ## run all tests of all modules
+test-all: tools hosts-tools $(if $(BRIEF),,balancers) ## run all tests of all modules, the short ones with the race detector
 	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
 
 .PHONY: ci
@@ -138,7 +138,8 @@ helm:
 
 check: test check-safety check-api lint ## lint, and test the safety rules and the API too; run it before you commit
 
-# The tests that internal/mutation names for the safety rules.
+# The tests that internal/mutation names for the safety rules, without a bug, and the random ones
+# with fewer seeds.
 .PHONY: check-safety
 check-safety:
 	@mkdir -p bin

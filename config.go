@@ -259,7 +259,7 @@ type Config struct {
 	// means the maximum, [DefaultElectionTimeout], 500 ms. The timeout grows automatically while
 	// the voters answer slowly. The minimum is [MinElectionTimeout], 100 ms. The minimum makes the
 	// default SessionTTL one second, and suits clusters whose round trips and fsyncs take a few
-	// milliseconds.
+	// milliseconds. After a late heartbeat, a node uses the default timeout for 10 s.
 	//
 	// Set the same value on all nodes, observers too. Different values are safe, but a short
 	// session may end while voters with a longer timeout replace their leader, or when the
@@ -280,6 +280,11 @@ type Config struct {
 	//
 	// 0 means [DefaultLongestSessionTTL], one minute, or no stretching if SessionTTL or ElectionTimeout
 	// is set. Other values are between the SessionTTL and [MaxSessionTTL].
+	//
+	// A node that lags behind keeps its locks. It loses them only if it learns of a grant or a
+	// revocation more than a TTL late, or if its writes do not reach the Raft leader. A new Raft
+	// leader renews no session until a majority has caught up. If catching up takes longer than the
+	// stretched TTL, raise both SessionTTL and LongestSessionTTL.
 	LongestSessionTTL time.Duration
 	// NoCrashDetection turns crash detection off, so that the session of a crashed node lasts for
 	// its SessionTTL.

@@ -31,6 +31,11 @@ func inNodeTests(dir string) bool { return strings.HasPrefix(dir+"/", nodeTests+
 // TestPrevious runs a release's own tests of the public packages of the root module with the source,
 // except those that the source has, too. Exactly the tests in differencesFile must fail, or no longer
 // compile.
+//
+// A test is left out if the source has it with the same code, the same helper functions in the
+// package's test files, and the same setup, such as TestMain. Comments do not count, nor does a
+// move within tests/cluster. If a file in a package's testdata was changed or removed, all its
+// tests run. With -v, the log names the tests that run, and counts the others.
 func TestPrevious(t *testing.T) {
 	if *previousTests == "" {
 		t.Skip(`no release to take tests from; use "make test-previous"`)

@@ -33,6 +33,15 @@ const decidingTrials = 7
 // TestPrograms runs the same ordinary programs on earlier releases and on the source. Each must
 // work on the source, about as fast and as cheaply as on each release on which it works,
 // except for the figures in differencesFile.
+//
+// A program that fails or looks worse runs seven times, and the test fails if most runs show the
+// same fault. A file that imports a later package, such as forward, is left out for the releases
+// that lack it.
+//
+// The programs for files run in real time, as an ordinary user, and ask kith doctor after each
+// start. Some begin with the state of each release. Those named TestHost… get namespaces with an
+// empty /etc and an address other than loopback. That needs Linux and root; otherwise they are
+// skipped.
 func TestPrograms(t *testing.T) {
 	long.Test(t)
 	checked := buildSuite(t, *programCommit)

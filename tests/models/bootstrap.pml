@@ -11,6 +11,15 @@
 //   raftIDUsedOnce  no empty disk gets a Raft ID under which votes may have counted
 //   noForeignJoin   no node joins a cluster that only has its name and address in common with it
 //
+// Assumed: With outdated lists, a member or an observer runs or is starting when one of the new
+// voters starts. The member or observer lists and reaches the new node, notices a silent host
+// within the listening window, and runs until the node has saved that it has met a cluster. The
+// comparison of two lists is right.
+//
+// Left out: five voters, BootstrapVoters, NoBootstrap, damaged and copied disks, addresses and
+// gossip, lists with another first peer, the 30 s after which a doubt ends, and the halt of a
+// cluster of one. The model shows that a cluster can form, not that it always does.
+//
 // Faults that a switch brings back:
 //   NO_LISTENING             Empty nodes with an outdated list form a cluster at once, before a
 //                            member can dial them. Fixed by 10ecb3d6.

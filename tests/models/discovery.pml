@@ -13,6 +13,12 @@
 //   oneCluster   no node starts with a new list while a cluster exists
 //   noDeadlock   if sets are begun and no disk is lost, one of them can be completed
 //
+// Assumed: At the first start there are fewer than twice the expected nodes. After disks are lost,
+// every answer of DNS has a member, which may be silent.
+//
+// Left out: observers, address families, and disks that are lost before the cluster has formed. A
+// return at a new address is only a restart and a change of DNS.
+//
 // Switches that break a rule, to show that the model needs it:
 //   SILENCE_IS_ABSENCE   Nodes leave out an address that does not answer.
 //   SET_NOT_DURABLE      A restart loses the recorded set.

@@ -10,6 +10,12 @@
 // Properties:
 //   readIsFresh  the index of a read covers all that was committed before the read began
 //
+// Assumed: Raft is correct: each term has one leader at most, which has every committed entry, and
+// is elected in the last committed configuration or the one before.
+//
+// Left out: the log, and with it the follower's commit up to a read index; reads that overlap; and
+// hung or silent leaders, which only answer less. A round of heartbeats is one step.
+//
 // Switches that break a rule, to show that the model needs it:
 //   ANY_TERM            The leader omits the round whatever term the request states.
 //   IN_MINORITY         It omits the round among more than three voters.

@@ -12,6 +12,19 @@
 //                     lease runs out within PATIENCE ticks after the grant. The count
 //                     begins again with a new leader, who gives each session a full lease.
 //
+// If a node does not apply a lock that it was granted, its lease runs out within three TTLs and 2 s
+// after the grant or the last election. The bound is reached only if renewals are delayed by almost
+// a TTL.
+//
+// Assumed: The holder is not paused at its deadline, and its work stops within the grace. Every
+// voter can get forged resets and refusals, and the FIN of a proxy that changes the port. Only a
+// minority gets a forged FIN on a direct sentinel. With the rule of earlier releases, only a
+// minority gets both forged resets and forged refusals. Raft is correct. The leader runs 0.6.0 or
+// later, and no other node renews the session.
+//
+// Left out: clocks and crashes in one search, a holder that votes, changes of the voters, several
+// sessions, orderly stops, Revoke, and the record of forged refusals.
+//
 // Faults that a switch brings back:
 //   TIMEOUT_IS_EVIDENCE      A connection that has timed out counts as closed. If the holder's host
 //                            has left its address and another one refuses connections there, the

@@ -9,6 +9,12 @@
 //   holderStopsFirst  when the leader's deadline passes, that of the holder has passed
 //   noMemberHalts     no member of release 0.6.0 gets a command that it does not know
 //
+// Assumed: Raft is correct, and applies a command once. The holder is one of three voters. Each
+// voter leaves its term before it sends a vote. No member is downgraded while the level rises.
+//
+// Left out: the error of clocks and the grace, which the model of sessions has; changes of the
+// voters; refused commands; and the choice of the TTL, since the holder may want any at any time.
+//
 // Switches that break a rule, to show that the model needs it:
 //   RELY_BEFORE_COMMIT     The holder asks for a longer TTL as soon as it has proposed it.
 //   SHORTEN_AT_ONCE        It proposes a shorter TTL while a long renewal holds.

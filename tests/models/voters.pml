@@ -12,6 +12,12 @@
 //   leaderIsElectable     from every state, the nodes that docs/design/promises.md asks for can elect
 //                         a leader; all nodes together always can
 //
+// Assumed: Disks keep what they have synced. An election is one step, and a message arrives at once
+// or never; a deposed leader continues to send.
+//
+// Left out: the planner's choice (the changes are given), stale changes, snapshots, pre-votes and
+// timeouts, and nodes that return under a new Raft ID.
+//
 // Faults that a switch brings back:
 //   NO_HINTS              Only a leader announces a commit. The last voter of a shrinking cluster
 //                         misses the end of the change, and waits for the votes of nodes that have

@@ -18,7 +18,7 @@ const unseen = ""
 // limits says how many of recordedSeeds may have each miss of tests/faults, by suite. A limit is set from
 // a count, so that another batch exceeds it with the probability falseAlarm (beta-binomial distribution with
 // Jeffreys' prior). A later count may lower it, and never raises it. docs/design/performance.md, "Counted
-// harm", has the latest counts.
+// harm", has the latest counts. A mutation that only a count would show needs a directed test.
 var limits = map[string]map[string]int{
 	"faults": {
 		"extra election, ordinary":             15,

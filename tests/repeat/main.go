@@ -17,6 +17,7 @@
 // A seed repeats with the same source, release of Go and kind of processor. Outside Linux, the path
 // of its directory can change a run. A test must use a single synctest bubble, and no real sockets.
 // Goroutines switch only where they block or yield, so data races need the race detector.
+// You can add println or t.Log calls, and get the same run.
 //
 // The first build takes two minutes. If the patches do not fit the installed Go, Repeat says so and
 // uses Go's own scheduler. There, as under "go test", a seed decides only the setup and the random

@@ -7,6 +7,10 @@
 //	run in DIR ARG...        go test with these arguments, in that module
 //	run watch BINARY ARG...  a test binary, until it hangs; for go test -exec
 //
+// A test that hangs fails after -hang, which is HANG in the Makefile, by default ten minutes. That
+// watch disables Go's cache of results. So the short tests of "make test" and the listed tests have
+// 40 minutes for each package instead.
+//
 // With CI=true, "all" fails without the race detector or libzmq.
 package main
 
