@@ -15,11 +15,13 @@ import (
 // knockTimeout limits anyListens.
 const knockTimeout = time.Second
 
-// mustLeaveLoopback reports whether a node whose entry is on loopback listens on all addresses, so that
-// it can fall back. That takes a key, and a peer that has run on another machine.
+// mustLeaveLoopback reports whether a node whose entry is on loopback must listen on all addresses,
+// so that it can fall back to its former address. The node must have a key, and a peer must have
+// run on another machine.
 //
-// The cluster may also have moved to this machine, where such a listener would block the same port at
-// other loopback addresses. So if the list has those, a peer must still run on another machine.
+// The whole cluster may instead have moved to this machine. A listener on all addresses would then
+// block the same port at the other loopback addresses. So if another peer is listed on loopback
+// with one of this node's ports, some peer must still be running on another machine.
 func (e *Endpoint) mustLeaveLoopback(ctx context.Context, list *peers.Peers) bool {
 	if !e.listedIP().IsLoopback() || e.Key.IsZero() || e.cfg.JoinHost() != "" || !e.hasFormer(e.cfg.Host.Addresses) {
 		return false
