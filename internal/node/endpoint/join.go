@@ -107,7 +107,7 @@ func (c *Config) joinError(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case c.Expect > 0 && errors.Is(err, context.Cause(ctx)): // only ctx ends this wait, so keep its reason
+	case c.Expect > 0 && errors.Is(err, context.Cause(ctx)): // only ctx ends this wait; err also says why the node could not join
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}

@@ -7,28 +7,27 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// The functions in this file decide whether something on the disk belongs to this node. A run is
-// what an earlier process has recorded in its state directory. The functions differ in how much the
-// node knows at that point, and in the cost of a wrong answer.
+// The functions in this file decide whether something on the disk belongs to this node. They differ
+// in how much the node knows at that point, and in the cost of a wrong answer. A run is what an
+// earlier process has recorded in its state directory. A label is the name of a cluster, as in
+// Config.Cluster.
 //
-// For a run, while the node knows only its settings:
+// While the node knows only its settings, it examines runs:
+//   - isNeighbour finds a run of another service: the configured label or key differs.
+//   - searchedAlike finds a run that probably is this node's: it searched the same places, and had
+//     no other name.
 //
-//	isNeighbour     no: the configured label or key differs
-//	searchedAlike   probably: the run searched the same places, and had no other name
+// In addition to [Compare], these examine a peers file:
+//   - contradicts finds the file of another service: the configured label or key differs.
+//   - hasMoved finds the list of this node's run, with new addresses.
+//   - judge decides for a node whose list comes from a server.
 //
-// For a peers file, in addition to [Compare]:
-//
-//	contradicts     no: the configured label or key differs
-//	hasMoved        yes: it is the list of this node's run, with new addresses
-//	judge           yes or no, for a node whose list comes from a server
-//
-// For a state directory, once the node also knows its list, key and entry:
-//
-//	sameCluster     the same cluster: by the label, else the key, the peers file or the address
-//	hadPort         perhaps: the run had this node's control port
-//	continues       yes: the same address, and the same key or source of the list
-//	isOtherCluster  no: another label, and also another key or peers file
-//	replaces        safe to leave behind: another cluster, or only a port on loopback is the same
+// Once the node also knows its list, key and entry, it examines state directories:
+//   - sameCluster finds a directory of this node's cluster.
+//   - hadPort finds a run that had this node's control port, and so may be this node's.
+//   - continues finds a directory that is this node's.
+//   - isOtherCluster finds a directory of another cluster.
+//   - replaces finds a directory that the node can safely leave behind.
 
 // isNeighbour reports whether the run belongs to another service, because the node is configured
 // with another label or key than the run had. It reports false if Config.Dir is set, because that

@@ -123,8 +123,8 @@ func (t *Timer) LeaderLost(f Facts, now time.Duration) {
 	t.since = now
 }
 
-// Connected notes a new connection to a member. This node might reach a majority now, so the
-// timeout loses what it has gained during the time without a leader.
+// Connected notes a new connection to a member. The timeout grows while there is no leader (see
+// stretch). This node might reach a majority now, so that growth starts again from zero.
 func (t *Timer) Connected(now time.Duration) { t.since = now }
 
 // Timeout returns the current election timeout. Raft campaigns after one to two times this timeout.
