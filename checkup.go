@@ -36,8 +36,8 @@ type Checkup struct {
 	// StateLimit is the quota for Consensus.StateBytes, 0 if the node does not know it.
 	StateLimit uint64 `json:"state_limit"`
 	// LockBytes is the part of Consensus.StateBytes that is used by locks, groups, shards, sessions
-	// and events. LockLimit is the quota for LockBytes, and is in addition to StateLimit. Both
-	// fields are 0 if the node does not know the values.
+	// and the events of [Node.Event]. LockLimit is the quota for LockBytes, and is in addition to
+	// StateLimit. Both fields are 0 if the node does not know the values.
 	LockBytes uint64 `json:"lock_bytes,omitempty"`
 	LockLimit uint64 `json:"lock_limit,omitempty"`
 	// EventBytes is the part of LockBytes that the cluster frees when locks need the space. From

@@ -131,7 +131,7 @@ type Config struct {
 	// able to reach its current address. And the cluster forgets an observer that has no session
 	// and is silent for 5 s. This removal needs a majority, and [Node.Members] shows it up to 30 s
 	// later. A write that is in progress on a forgotten observer has an unknown outcome, while
-	// Acquire, Join, Lead and Run try again.
+	// calls of Lock.Acquire, Group.Join, Group.Lead and Set.Run try again.
 	Observer bool
 	// WritePeers makes the node write the cluster's list to its peers file whenever the list
 	// changes. JSON keys that kith does not know stay in the file, and edits of the file still
@@ -151,9 +151,9 @@ type Config struct {
 	ForgetAfter time.Duration
 
 	// Standalone lets a node without a peers list run alone, although it seems to belong to a
-	// cluster. By default, Start fails with [ErrNoPeers] for such a node. Without that check, each
-	// replica would become a leader if the peers file were missing on all of them. A node seems to
-	// belong to a cluster if:
+	// cluster. By default, Start fails with [ErrNoPeers] for such a node. Without that check, if
+	// the peers file were missing on all replicas, each would form a cluster of one and become its
+	// leader. A node seems to belong to a cluster if:
 	//
 	//   - Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set;
 	//   - $PEERS_PATH or $KITH_KEY_FILE is set;
@@ -403,8 +403,8 @@ const (
 // only after the SessionTTL. Connections should also implement syscall.Conn; otherwise kith takes
 // longer to replace dead connections.
 //
-// With syscall.Conn, and only on Linux, a node finds a host that has changed its address within a
-// second. Otherwise TCP's time-outs apply.
+// With syscall.Conn, and only on Linux, a node needs at most a second to find a host that has
+// changed its address. Otherwise TCP's time-outs apply.
 type Network interface {
 	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free
 	// one.

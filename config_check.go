@@ -134,7 +134,7 @@ func (c Config) checkAdvertise() error {
 	return nil
 }
 
-// checkObserver passes the fields that contradict Observer to check.
+// checkObserver calls the function check for each field that contradicts Observer.
 func (c Config) checkObserver(check func(field string, err error)) {
 	forbid := func(set bool, field, flag, reason string) {
 		if set {

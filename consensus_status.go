@@ -94,7 +94,7 @@ type ConsensusStatus struct {
 	// Config.SessionTTL, and 0 otherwise. If the node fails silently, other nodes wait that long
 	// for its locks.
 	StretchedTTL time.Duration `json:"stretched_ttl_ns,omitzero"`
-	// StretchedBy names the slow node that causes this node to stretch its session, and
+	// StretchedBy names the slow node that causes this node to stretch its session's TTL, and
 	// StretchCause describes why that node is slow. Both fields are set even if this node has no
 	// session at the moment. Both are "" if there is no need to stretch, or if this node does not
 	// know the cause.

@@ -75,9 +75,9 @@ func (n *Node) Broadcast(name string, payload []byte) error {
 	return n.broadcasts.Broadcast(n.messages.Messenger, name, payload)
 }
 
-// Broadcasts streams the broadcasts with this name that arrive during the iteration. It ends when
-// ctx ends, with membership.ErrLagged if the reader is more than 256 broadcasts behind, or with
-// [ErrClosed].
+// Broadcasts streams the broadcasts with this name that arrive during the iteration. The stream
+// ends when ctx ends. It can also end with an error: membership.ErrLagged if the reader is more
+// than 256 broadcasts behind, or [ErrClosed].
 //
 // Deprecated: Use [Node.Subscribe].
 func (n *Node) Broadcasts(ctx context.Context, name string) iter.Seq2[membership.Broadcast, error] {

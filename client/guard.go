@@ -45,8 +45,9 @@ func (o *outage) set(stale error) {
 // guard checks the agent that serves a long-lived request, such as a watch. An agent is current if
 // it can answer a linearizable read, and stale otherwise. If the agent is silent or stale and
 // another agent is current, the guard ends the request, so that the client repeats it on the other
-// agent. Otherwise the request continues. So during an outage of the whole cluster, waiters keep
-// their positions and workers keep their shards.
+// agent. Otherwise the request continues. During an outage of the whole cluster no agent is
+// current, so the guard ends no request: waiters keep their positions, and workers keep their
+// shards.
 //
 // The checks are linearizable reads, which agents of all releases answer. A nil guard does nothing.
 type guard struct {

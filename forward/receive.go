@@ -33,7 +33,9 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 	}
 	defer endHop()
 
-	if stream.Header()[probeKey] != "" { // a probe must not count towards MaxForwarded
+	// A probe only asks whether this node would serve a request. It must not count towards
+	// MaxForwarded.
+	if stream.Header()[probeKey] != "" {
 		if !n.serves(id) {
 			return n.refusal(id)
 		}

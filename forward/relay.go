@@ -68,7 +68,7 @@ func (x *relay) run() error {
 		x.upload.start()
 	}
 	if x.endless {
-		x.endHop() // Leave does not wait for endless requests
+		x.endHop() // Node.Leave does not wait for endless requests; see Endless
 	}
 
 	x.outcome = duty.Answered
@@ -105,8 +105,8 @@ func (x *relay) requestHead() requestHead {
 }
 
 // seemsEndless is called if the reply is a hijacked connection or an event stream. It marks the
-// request as endless, so that Leave does not wait for the request. It does nothing if the program
-// identifies endless requests itself, with the option Endless.
+// request as endless, so that Node.Leave does not wait for the request. It does nothing if the
+// program identifies endless requests itself, with the option Endless.
 func (x *relay) seemsEndless() {
 	if x.front.isEndless == nil {
 		x.endless = true

@@ -85,7 +85,8 @@ func (a *attempts) run() error {
 	return err
 }
 
-// mistake returns an error if the handler's set of shards is invalid or has the wrong count.
+// mistake returns an error if the handler's set of shards is invalid, or if its number of shards
+// differs from the number that the workers use.
 func (h *Handler) mistake() error {
 	if h.set == nil {
 		return nil
@@ -218,7 +219,8 @@ func (x *relay) readAdmission() error {
 	return d.err
 }
 
-// watchSilence cancels the wait for an admission when the time is up or the duty has moved.
+// watchSilence cancels the wait for an admission when the deadline has passed, or when the duty has
+// moved away from holder.
 func (a *attempts) watchSilence(ctx context.Context, cancel context.CancelCauseFunc, holder string, deadline time.Time) *time.Timer {
 	return time.AfterFunc(silencePoll, func() {
 		if current, _ := a.node.host.Holder(a.id); current == holder && time.Now().Before(deadline) && ctx.Err() == nil {

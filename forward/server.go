@@ -119,7 +119,8 @@ func (s *server) remove(c *call) {
 	}
 }
 
-// run blocks until the duty moves or ends, and then until no request runs.
+// run blocks until this node's duty (its leadership or its shard) moves or ends, and then until no
+// request runs.
 func (s *server) run() {
 	select {
 	case <-s.hold.Moving:

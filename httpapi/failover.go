@@ -49,7 +49,8 @@ func (h *Handler) checkFit(r *http.Request) error {
 	return h.node.Sys().Barrier(ctx)
 }
 
-// changesState reports whether r always needs a write. Renewals and messages need none.
+// changesState reports whether r always needs a write. Renewals of sessions need no write, and
+// neither do messages.
 func changesState(r *http.Request) bool {
 	segment, _ := cutPath(r.URL.Path)
 	return isChange(r) && slices.Contains([]string{"data", "txn", "watches", "locks", "groups"}, segment)
@@ -68,9 +69,10 @@ func commitError(writeWait time.Duration, diskFull bool) error {
 	return nil
 }
 
-// whileWritesCommit returns a context that ends if this agent cannot commit the write that adds
-// member to the queue. A request for a lock has no time limit, so the request would otherwise wait
-// for ever. If the client has no other agent, whileWritesCommit returns ctx unchanged.
+// whileWritesCommit returns a context that ends if this agent cannot commit the write that adds the
+// slot named member to the queue of a lock or group. A request for a lock has no time limit, so the
+// request would otherwise wait for ever. If the client has no other agent, whileWritesCommit
+// returns ctx unchanged.
 func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, member string) (context.Context, context.CancelFunc) {
 	if _, ok := leaderWithin(r); !ok {
 		return ctx, func() {}

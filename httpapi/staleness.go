@@ -67,8 +67,8 @@ func (m *staleMonitor) listen(fn func(staleness)) (cancel func()) {
 	})
 }
 
-// start runs the monitor after confirmInterval. So short waits, such as for a free lock, cost only
-// a timer.
+// start runs the monitor after confirmInterval. A request that ends sooner, such as one for a free
+// lock, therefore costs only a timer and no linearizable read.
 func (m *staleMonitor) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

@@ -35,8 +35,8 @@ type agentAddress struct {
 	dial, token string // arguments of [client.New]; token is "" or was read from tokenFile
 	caFile      string
 
-	// api and tokenFile are also passed to child processes, which might not support unix sockets.
-	// tokenFile is "" if no token is known.
+	// api and tokenFile are also passed to child processes. api is separate from dial because a
+	// child might not support unix sockets. tokenFile is "" if no token is known.
 	api, tokenFile string
 
 	own ownNode // zero unless the command has found the node by itself

@@ -12,9 +12,9 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Join asks the members at addrs to add this node to the peers list, and returns the new list. run
-// is the node's last run. If no member adds the node, and the list of that run has an entry for it,
-// Join returns that list instead.
+// Join asks the members at addrs to add this node to the peers list, and returns the new list. The
+// argument run describes the node's last run, as its state directory records it. If no member adds
+// the node, and the list of that run has an entry for it, Join returns that list instead.
 //
 // Join sets c.Name, c.Cluster and c.Dir as it learns them. A node without a configured name keeps
 // the name in its state directory. Join blocks for busyTimeout at most, but a new node with

@@ -44,8 +44,8 @@ type Mover struct {
 // NewMover returns the Mover of the node that r belongs to.
 func NewMover(r *Registrar) *Mover { return &Mover{node: r.node, registrar: r} }
 
-// PublishAddress blocks until this node's entry in the cluster's list has host, or until ctx ends.
-// own are the addresses of this machine.
+// PublishAddress blocks until this node's entry in the cluster's list has the given host, or until
+// ctx ends. The argument own lists the addresses of this machine.
 func (m *Mover) PublishAddress(ctx context.Context, host string, own []netip.Addr) {
 	fits := func(self *peers.Peer) bool { return !peerlist.Contradicts(self, host) }
 
@@ -59,13 +59,13 @@ func (m *Mover) PublishAddress(ctx context.Context, host string, own []netip.Add
 
 // SettleAddress blocks until this node's entry in the cluster's list has an acceptable IP address,
 // or until ctx ends. An address is acceptable in three cases:
-//   - It is in own, the addresses of this machine, which are in the order in which to try them.
+//   - It is in the argument own, which lists this machine's addresses in the order to try them.
 //   - A member reaches the node there.
-//   - edited reports that a person has put it into the list.
+//   - The function edited reports that a person has put the address into the list.
 //
-// SettleAddress calls moved when the node must advertise another address.
+// SettleAddress calls the function moved when the node must advertise another address.
 func (m *Mover) SettleAddress(ctx context.Context, own []netip.Addr, edited func(netip.Addr) bool, moved func(netip.Addr)) {
-	var listed, right netip.Addr // right is the address that findAddress has chosen for listed
+	var listed, right netip.Addr // the entry's address, and the one that findAddress chose for the entry
 
 	m.retryMove(ctx, func() (err error) {
 		now := m.listedIP()
@@ -135,8 +135,8 @@ func ipOf(p *peers.Peer) netip.Addr {
 	return ip.Unmap()
 }
 
-// confirmEntry reads the cluster's list with a linearizable read. It returns nil if fits accepts
-// this node's entry there.
+// confirmEntry reads the cluster's list with a linearizable read. It returns nil if the function
+// fits accepts this node's entry there.
 func (m *Mover) confirmEntry(ctx context.Context, fits func(*peers.Peer) bool) error {
 	ctx, cancel := m.node.Late.WithTimeout(ctx, JoinTimeout, late.Commit)
 	defer cancel()
@@ -184,7 +184,8 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 			return call.Advertise, nil
 		}
 
-		// Try the source address that the member has seen next, because a join would list that address.
+		// Next, try the source address that the member has seen, because a join would list that
+		// address.
 		tried = append(tried, call.Advertise)
 		next = slices.DeleteFunc(slices.Insert(next, 0, reply.From), func(ip netip.Addr) bool {
 			return !ip.IsGlobalUnicast() || slices.Contains(tried, ip)
@@ -201,8 +202,9 @@ func (m *Mover) isOnlyMember() bool {
 }
 
 // newcomerToAsk returns a call to a node that is not yet a member, so that the only member can ask
-// it to dial back. It fails while Config.Join leads to the listed address. That address then stays
-// in the entry, because it may be a floating address that works only later.
+// it to dial back. To dial back is to check that this node answers at a given address.
+// newcomerToAsk fails while Config.Join resolves to this node's listed address. That address then
+// stays in the entry, because it may be a floating address that works only later.
 func (m *Mover) newcomerToAsk(ctx context.Context, listed netip.Addr) (link.Call, error) {
 	const advice = "if this node has left that address, correct Join or set Config.Advertise (--advertise)"
 
@@ -252,13 +254,14 @@ func (m *Mover) firstToJoin(ctx context.Context, ips []netip.Addr) (netip.Addr, 
 }
 
 // publish makes one attempt to put host into this node's entry. If two nodes swap their addresses,
-// both requests must reach the same member. So publish asks the leader first. It then asks another
-// member too, because a node without state sends its request only to the addresses in Config.Join.
+// both requests must reach the same member. So publish asks the leader first. If that fails, it
+// asks another member too: the other node of the swap may have no state, and then sends its request
+// only to the addresses in Config.Join.
 func (m *Mover) publish(ctx context.Context, host string, own []netip.Addr) error {
 	request := peerlist.JoinRequest{Advertise: host, Addresses: own, IfListed: true}
 	alone, leader := len(m.node.others()) == 0, m.node.Cluster.Status().Leader
 	if leader == m.node.Name && (&peers.Peer{Domain: host}).IsLoopback() {
-		leader = "" // only another member can tell whether the two share a machine
+		leader = "" // only another member can tell whether it shares a machine with this node
 	}
 
 	var first error

@@ -21,7 +21,7 @@ type Registrar struct {
 	waiting placement.Waiting
 }
 
-// NewRegistrar returns a Registrar whose writes fail once running has ended.
+// NewRegistrar returns a Registrar whose writes fail once the context running has ended.
 func NewRegistrar(running context.Context, node Node) *Registrar {
 	return &Registrar{node: node, batches: batcher{node: node, running: running}}
 }
@@ -73,8 +73,9 @@ func (r *Registrar) isInTheWay() bool {
 }
 
 // DialBack dials the control address that the caller advertises, and replies whether the caller
-// answers there. If nothing answers, the reply has Later set. The probe does not identify this
-// node, because the address may belong to another cluster. DialBack blocks as link.Link.Dial does.
+// answers there. If nothing answers, the reply has Later set. This node does not reveal its
+// identity when it dials, because the address may belong to another cluster. DialBack blocks as
+// link.Link.Dial does.
 func (r *Registrar) DialBack(ctx context.Context, hello link.Hello) peerlist.JoinReply {
 	other, err := r.node.Link.Identify(ctx, hello.Addr.String())
 	switch {

@@ -32,8 +32,8 @@ type Question int
 // The questions.
 const (
 	Nothing   Question = iota
-	AskServer          // and set Facts.Served
-	AskMember          // and set Facts.Joined; for an observer, the decision is final
+	AskServer          // the caller asks the list server, and sets Facts.Served
+	AskMember          // the caller asks a member, and sets Facts.Joined; an observer's decision is already final
 )
 
 // Choice is a path, and the reason why it was chosen. If Path is empty, Reason says why there is
@@ -54,8 +54,8 @@ type Decision struct {
 	Copy Choice
 	// Ignored is the peers file that the node would follow if it had no server. It may be Copy.
 	Ignored peerlist.File
-	// Searched are the paths of the search. If a peers file appears at one, the node uses it after a
-	// restart.
+	// Searched are the paths at which the node has looked for a peers file. If a peers file appears
+	// at one, the node uses it after a restart.
 	Searched []string
 	// Last duplicates [Facts.Last].
 	Last string
@@ -217,8 +217,8 @@ func (d Decision) Explain() []kithtype.Location {
 	}
 }
 
-// WithFault returns the error of a start with a note, if the node has had to use the list of its
-// last run.
+// WithFault returns err, the error of a start. It adds a note to err if the node has had to use the
+// list of its last run.
 func (d Decision) WithFault(err error) error {
 	if err == nil || d.Fault == nil {
 		return err

@@ -50,8 +50,8 @@ func (f Facts) contradicts(path string) bool {
 	return conflict(f.Cluster, label(f.Files[path].List)) || f.isOtherKey(beside)
 }
 
-// hasMoved reports whether the file at path has the list of the run with new addresses for all
-// peers. Another cluster may have the same names and ports. So the run's entry must now have an
+// hasMoved reports whether the file at path has the run's peers list, but with new addresses for
+// all peers. Another cluster may have the same names and ports. So the run's entry must now have an
 // address of this machine, or the file must be the run's recorded copy.
 func (f Facts) hasMoved(r Run, path string) bool {
 	list := f.Files[path].List
@@ -125,9 +125,9 @@ func (f Facts) hadPort(r Run, self statedir.Node) bool {
 	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.isInUse(r.Dir)
 }
 
-// continues reports whether the node is the former owner of a directory. It must have the same
-// address. It must also have the former key, or else the same source of its list and no conflicting
-// key.
+// continues reports whether this node is the one that a state directory records as its owner, the
+// argument former. The node must have the same address. It must also have the former key, or else
+// the same source of its list and no conflicting key.
 func continues(former statedir.Node, d Decision) bool {
 	self := d.Owner
 	sameSource := agree(former.Peers, self.Peers) || agree(former.Server, self.Server)

@@ -19,7 +19,8 @@
 // A node's port is open if the member may choose it. That requires that the node states no port, is
 // not running yet, and is new or listed at a placeholder. For an open port, the member skips the
 // ports of other entries on that host. It does not skip them if the request has KeepPort and the
-// host is not loopback, because the addresses in the node's Config.Join lead only to that one port.
+// host is not loopback. Such a request needs the member's own port, because the addresses in the
+// node's Config.Join lead only to that port.
 //
 // # Verdicts
 //
