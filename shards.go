@@ -85,8 +85,9 @@ func (n *Node) newShards() *shardManager {
 	return m
 }
 
-// raiseFeature raises the cluster to the feature level that observers need. Shards also work at
-// level 1, but at that level their locks fill the history of changes that watches use.
+// raiseFeature raises the cluster to the feature level that observers need. Shards do not require
+// that level: they also work at level 1. But at level 1, the changes of their locks fill the
+// history that watches read.
 func (n *Node) raiseFeature(ctx context.Context) {
 	if replica, err := n.raft.Replica(ctx); err == nil {
 		_ = replica.AdmitObserver(ctx)

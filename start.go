@@ -52,10 +52,10 @@ import (
 //     has the former address, Start asks other members to dial both. That takes up to three
 //     seconds.
 //
-// While members reach only the former address, the node keeps advertising it, and [Node.Status]
-// reports that. The node moves without a restart once the listed address works. If the listed
-// address is on loopback, the node listens on all addresses for this fallback, but only if it has a
-// key and no Config.Bind.
+// In the last case, the node keeps advertising the former address while members reach only that
+// one, and [Node.Status] reports that. The node moves without a restart once the listed address
+// works. If the listed address is on loopback, the node listens on all addresses for this fallback,
+// but only if it has a key and no Config.Bind.
 //
 // If a member's peers file is invalid, is missing or belongs to another user, the member starts
 // with the list of its last run, and reports the file in [Status].PeersError.
@@ -358,9 +358,9 @@ func (n *Node) upkeep(addresses upkeep.AddressFile) upkeep.Node {
 	}
 }
 
-// awaitReturn waits briefly until this node is a member again. Without the wait, the first calls
-// would fail on a retired replica that starts with its former state. The wait is short, because a
-// member has just answered the request to join, so the cluster works.
+// awaitReturn waits briefly until this node is a member again. A retired node that starts with its
+// former state must return as a new member, and its calls fail with ErrRemoved until then. The wait
+// is short, because a member has just answered the request to join, so the cluster works.
 func (n *Node) awaitReturn(ctx context.Context) {
 	ctx, cancel := n.late.WithTimeout(ctx, 5*time.Second, late.Handshake+2*late.Commit)
 	defer cancel()

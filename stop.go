@@ -14,11 +14,12 @@ import (
 )
 
 // Leave still runs its steps after its context has ended, in overtime (see drain.Overtime). These
-// constants are the deadlines of the steps, counted from the end of that context. The program's
-// work has the earliest deadlines, so it cannot use up the time of the steps that other nodes
-// depend on. All steps end within three seconds.
+// constants are the deadlines of the steps, counted from the end of that context. The head start is
+// step 3 in the comment of Leave, and the time that it uses extends finishOvertime and
+// workOvertime. The program's work has the earliest deadlines, so it cannot use up the time of the
+// steps that other nodes depend on. All steps end within three seconds.
 const (
-	headStartOvertime = 250 * time.Millisecond // the time that the head start uses extends the next two deadlines
+	headStartOvertime = 250 * time.Millisecond // the handlers' head start
 	finishOvertime    = time.Second            // services, shards, and work that still has its locks
 	workOvertime      = finishOvertime + maxSessionGrace
 	handOverOvertime  = 2500 * time.Millisecond
@@ -114,8 +115,9 @@ func (n *Node) Close() error {
 // without waiting for it.
 //
 // For the cluster, Leave has the effect of a crash if there is no majority, or if handing over the
-// vote takes more than five seconds. The stop also counts as a crash later, if all other nodes are
-// down at the same time: they keep the announcement of the stop only in memory.
+// vote takes more than five seconds. The other nodes keep the announcement of the stop only in
+// memory. If they are later all down at the same time, they forget it, and the stop then counts as
+// a crash too.
 //
 // If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds.
 // The head start is then limited to 250 ms, and the program's work to 1.5 s. If that cuts a step
@@ -133,9 +135,9 @@ func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 // list of the whole cluster. If two peers remain, only one of them is a voter. A retired node that
 // is started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
 //
-// A removed node cannot use the cluster. So Retire handles the last messages in step 4 of Leave
-// instead of step 6, except on an observer. After step 4, [Node.Send] to this node waits, and fails
-// with transport.ErrNoPeer once the entry is removed.
+// A removed node cannot use the cluster. The handlers of the last messages may need it, so Retire
+// runs them in step 4 of Leave instead of step 6, except on an observer. After step 4, [Node.Send]
+// to this node waits, and fails with transport.ErrNoPeer once the entry is removed.
 //
 // Retire blocks up to five seconds longer than Leave, and closes the node in any case. It returns
 // the errors of Leave. If the entry was not removed, Retire also returns the reason: an error of
@@ -243,7 +245,8 @@ func (n *Node) drainShards(ctx context.Context) {
 	n.shards.Drain(ctx)
 }
 
-// sessionGrace returns how much time the holder of a lock or position gets to stop its work (S11).
+// sessionGrace returns how much time the holder of a lock or group position gets to stop its work
+// (S11).
 func (n *Node) sessionGrace() time.Duration { return min(maxSessionGrace, n.cfg.SessionTTL/8) }
 
 // logWork logs the holders and handlers that are still running, if there are any. The argument more
@@ -267,7 +270,7 @@ func (n *Node) logWork(level slog.Level, message string, holders queue.Holders, 
 // ending is the state that a node needs while it closes.
 type ending struct {
 	closeOnce sync.Once
-	closed    chan struct{} // closed when the function passed to once has returned
+	closed    chan struct{} // closed when the function passed to ending.once has returned
 	closeErr  error
 
 	// program ends when the program's code has returned, or when Leave has stopped waiting for it.
@@ -277,7 +280,8 @@ type ending struct {
 }
 
 // once runs shutDown on its first call. All calls block until that run has finished. The calls wait
-// on a channel, because virtual time stands still while a goroutine waits for a sync.Once.
+// on a channel, because the virtual time of tests (testing/synctest) stands still while a goroutine
+// waits for a sync.Once.
 func (e *ending) once(shutDown func()) {
 	first := false
 	e.closeOnce.Do(func() { first, e.closed = true, make(chan struct{}) })

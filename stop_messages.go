@@ -7,8 +7,8 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// passLate is middleware that makes handler calls pass the gate n.lateCalls once a stop has begun.
-// The gate lets Leave hold those calls back while it ends the node's session.
+// passLate is middleware that registers each handler call with n.lateCalls once a stop has begun.
+// Leave pauses n.lateCalls to hold new calls back while it ends the node's session.
 func (n *Node) passLate(next transport.Handler) transport.Handler {
 	return func(ctx context.Context, m transport.Message) (transport.Message, error) {
 		if n.lateCalls.Begun() {

@@ -97,9 +97,9 @@ func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
 }
 
 // awaitWithLocks waits for the functions and handlers while their locks are still valid. The locks
-// end w.grace before the deadline due, and awaitWithLocks waits for the functions until that
-// moment. It waits for the handlers until the same moment, or until the handlers' own DrainTimeout
-// has passed if that is later.
+// end at the time due minus w.grace, and awaitWithLocks waits for the functions until that moment.
+// It waits for the handlers until the same moment, or until the handlers' own DrainTimeout has
+// passed if that is later.
 func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	locksEnd := due.Add(-w.grace)
 	functions, cancel := w.until(ctx, locksEnd)
@@ -122,8 +122,8 @@ func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 }
 
 // finish ends the contexts of the holders, and gives the holders w.grace to release their locks and
-// positions. It waits for functions and handlers until the deadline due. If there are holders, that
-// deadline is no earlier than the end of the grace.
+// positions. The argument due is the deadline for functions and handlers. If there are holders,
+// finish extends that deadline to at least the end of the grace.
 func (w workDrain) finish(ctx context.Context, due time.Time) {
 	holders := w.node.queues.StopAll()
 	graceEnd := time.Now().Add(w.grace)
@@ -135,7 +135,7 @@ func (w workDrain) finish(ctx context.Context, due time.Time) {
 
 	grace, cancel := w.until(ctx, graceEnd)
 	defer cancel()
-	holders.Wait(grace) // includes the holder that owns ctx, which may have called Leave in another goroutine
+	holders.Wait(grace) // includes a holder that passed its context to Leave, perhaps in another goroutine
 	w.functions.Wait(ctx)
 
 	w.awaitHandlers(ctx)

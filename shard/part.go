@@ -30,7 +30,8 @@ const (
 	complaintPause = 10 * time.Second
 )
 
-// none is the position of a slot that is not in a queue. As an index, it means no shard.
+// The constant none is the position of a slot that is not in a queue. As an index, it means no
+// shard.
 const none = -1
 
 // part is what a localMember knows about one shard.
@@ -74,7 +75,7 @@ type ownership struct {
 }
 
 // lockView is the queue of a shard's lock, as one worker sees it. A slot that is not in the queue
-// has the position none.
+// has the position -1, the constant none.
 type lockView struct {
 	self, owner, successor int // positions of this worker and of the planned owner and successor
 	length                 int
@@ -265,8 +266,8 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 	}
 }
 
-// declines reports whether this worker stays out of a shard's queue, whatever the plan says. first
-// is true if the worker would be first in the queue, and so get the shard at once.
+// declines reports whether this worker stays out of a shard's queue, whatever the plan says. The
+// argument first is true if the worker would be first in the queue, and so get the shard at once.
 func (m *localMember) declines(p *part, first bool) bool {
 	owner, _ := m.view.Plan().Of(p.index)
 	switch {
@@ -285,7 +286,8 @@ func (m *localMember) isFull() bool { return m.set.maxShards > 0 && m.owned >= m
 func (m *localMember) stepOwned(p *part, lock lockView) {
 	switch {
 	case p.draining:
-	// If the context has ended and the function does not return, drain logs a warning.
+	// A shard whose context has ended is drained too, because m.drain logs a warning if the shard's
+	// function does not return.
 	case lock.revoked || p.shard.ctx.Err() != nil:
 		m.drain(p, lock)
 	case m.isLeaving():

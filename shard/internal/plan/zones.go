@@ -9,7 +9,8 @@ import (
 // without a zone shares a zone with no other worker.
 func sameZone(a, b candidate) bool { return a.zone != "" && a.zone == b.zone }
 
-// workersByZone returns the workers of each zone, in the order of the zones' names.
+// workersByZone groups the indexes of the workers by zone. zones[w] is the zone of worker w. The
+// groups are sorted by the name of their zone.
 func workersByZone(zones []string) (groups [][]int) {
 	inZone := make(map[string][]int)
 	for w, zone := range zones {

@@ -16,8 +16,8 @@ import (
 
 const (
 	// maxChance is the highest probability of a coincidence at which a shard is quarantined for its
-	// owners' deaths. It is small because every death tests many shards. With a tenth of this
-	// value, a quarantine would take about one more crash.
+	// owners' deaths. It is small because a dying worker has many shards, and each of them could be
+	// blamed by chance. With a tenth of this value, a quarantine would take about one more crash.
 	maxChance = 1e-5
 
 	// minLife is the least time that is assumed between two deaths, because a planner may see both
@@ -31,8 +31,8 @@ func (j *shardJudge) standsOut(index int) bool {
 	own := j.Ledger.DeathsWith(index)
 	rate := j.controlRate(own[0].At)
 
-	// The shard's early deaths may be coincidences from before it began to kill its owners. So it
-	// is enough if the latest deaths are unlikely.
+	// The earliest deaths may be coincidences from before the shard began to kill its owners. So
+	// test the latest death, then the latest two, and so on. One unlikely series is enough.
 	var lived time.Duration
 	for i := len(own) - 1; i > 0; i-- {
 		life := own[i].At.Since(own[i-1].At)
@@ -52,8 +52,9 @@ func (j *shardJudge) standsOut(index int) bool {
 // waves, so the result is the highest mean rate among the periods that end now and begin with a
 // death at or before the instant from.
 //
-// The rate includes one standard error. There are few deaths to count, and they are fewest just
-// when the accused shard was on many dying workers by chance.
+// controlRate adds one standard error to the rate, because the control group has few deaths. The
+// group is smallest when the accused shard was on many dying workers by chance, and a rate that is
+// too low would then quarantine a harmless shard.
 func (j *shardJudge) controlRate(from record.Instant) float64 {
 	var accused []int
 	for index := range j.Shards {

@@ -56,8 +56,9 @@ func (j *shardJudge) suspectsAmong(shards []int) []int {
 }
 
 // skipOutage keeps an outage from counting as time that a shard took to kill its owner. An outage
-// is a period without workers, as after a loss of the quorum. skipOutage adds its length to the
-// times of earlier deaths and suspicions. The workers that have returned report that length.
+// is a period without workers, as after a loss of the quorum. The workers that have returned report
+// its length. skipOutage adds that length to the times of earlier deaths, and to the time at which
+// each lost worker last got a suspect.
 func (j *shardJudge) skipOutage() {
 	var absences []time.Duration
 	for _, w := range j.Workers {
@@ -87,8 +88,8 @@ func (j *shardJudge) countDeaths() {
 	}
 	j.Ledger.Deaths = slices.DeleteFunc(j.Ledger.Deaths, func(d record.Death) bool { return lives(d.Run) })
 
-	// Without a new plan, a shard can kill only its owner and its successor. So if a set of three
-	// or more workers loses all of them, no shard is to blame.
+	// Without a new plan, a shard can kill only its owner and its successor. So if a set has three
+	// or more workers and loses all of them at once, no shard is to blame.
 	dead := slices.DeleteFunc(slices.Clone(j.Losses), func(l Loss) bool { return lives(l.FirstID()) })
 	if shared := len(dead) == j.Planned && j.Planned > 2; !shared {
 		for _, l := range dead {
@@ -98,8 +99,9 @@ func (j *shardJudge) countDeaths() {
 }
 
 // addDeath counts a death against the shards of a lost worker. If the worker had suspects, the
-// death does not count against shards that have no earlier death, so that the search narrows. If
-// the only suspect was a quarantined shard on trial, the death counts against that shard alone.
+// death counts only against shards that have an earlier death or are quarantined. That narrows the
+// search for the shard that kills its owners. If the only suspect was a quarantined shard on trial,
+// the death counts against that shard alone.
 func (j *shardJudge) addDeath(l Loss) {
 	suspects := j.suspectsAmong(l.Shards)
 	trial := len(suspects) == 1 && j.Ledger.IsQuarantined(suspects[0])

@@ -10,8 +10,8 @@
 //
 //   - A shard loads from the start of its function until it is ready for calls.
 //   - A shard runs well once it has loaded, and has then lasted for [History.Proof].
-//   - A worker serves if at least one of its shards runs well. It is good if it is in good standing
-//     with the planner.
+//   - A worker serves if at least one of its shards runs well. It is good if the plan gives it the
+//     standing [record.Good].
 //   - A strike is a failure that counts against a worker or a shard.
 //   - A trial is a single attempt that shows whether a failing worker or a quarantined shard has
 //     recovered.
@@ -65,8 +65,8 @@
 // A shard then passes through three stages:
 //
 //  1. It is a suspect after three deaths on at least two nodes, or after five deaths on one node.
-//     The planner divides the suspects of a death evenly among the workers, into at least two
-//     groups. So each further death narrows the search.
+//     The planner divides the dead worker's suspects evenly among the workers, into at least two
+//     groups. The next worker that dies then has fewer suspects, which narrows the search.
 //  2. It is accused after two deaths in which it was the worker's only suspect, both before and
 //     after counting that death.
 //  3. It is quarantined at such a death if chance is an unlikely explanation. The planner measures
@@ -101,11 +101,11 @@
 // workers, unless the set has only one. The shard's errors are forgotten when it has run for twice
 // as long as its longest failed attempt, and for at least 5 s.
 //
-// A failure may also mean that no shard can start, for example because a database is down. So all
-// moves are suspended while a shard has failed on two workers, or while a good worker with room has
-// yet to try a failed shard. Moves resume when the failed shard runs again or is quarantined, or
-// when another shard starts successfully. Moves also resume 5 minutes after the first error, unless
-// 32 shards are failing.
+// A failure may also mean that no shard can start, for example because a database is down. A shard
+// that moves might then fail on its new worker. So all moves are suspended while a shard has failed
+// on two workers, or while a good worker with room has yet to try a failed shard. Moves resume when
+// the failed shard runs again or is quarantined, or when another shard starts successfully. Moves
+// also resume 5 minutes after the first error, unless 32 shards are failing.
 //
 // # Quarantine
 //

@@ -69,7 +69,7 @@ func FactsOf(o record.Owner, loadsSignaled bool) ShardFacts {
 	return ShardFacts{Since: o.Since, Loaded: o.Since > 0 && o.Draining == 0 && !(o.Loading && loadsSignaled)}
 }
 
-// Loss is a worker that has gone without leaving.
+// Loss is a worker that has disappeared without an orderly leave.
 type Loss struct {
 	record.PlanWorker
 	Shards []int

@@ -14,8 +14,8 @@ const (
 	minFlapDelay, maxFlapDelay = 2 * time.Second, time.Minute
 )
 
-// Flaps counts, by node, the workers that were lost without leaving. Every worker keeps these
-// counts, so that it has them if it becomes the planner.
+// Flaps counts, by node, the workers that disappeared without an orderly leave. Every worker keeps
+// these counts, so that it has them if it becomes the planner.
 type Flaps map[string]flap
 
 type flap struct {

@@ -11,8 +11,8 @@ const (
 	// probesToReport is how many checks must fail in a row before a node is reported.
 	probesToReport = 2
 	// probesToKeep is how many failed checks show that a node has been down for long, or keeps
-	// going down. After fewer failures, one successful check withdraws the report, so that no
-	// shards move after a short outage.
+	// going down. After fewer failures, one successful check withdraws the report. Reports can make
+	// the planner move a node's shards, which a short outage should not cause.
 	probesToKeep = 4
 	// probesToClear is how many checks must succeed in a row before the failures are forgotten.
 	probesToClear = 4
@@ -51,9 +51,9 @@ func (p probed) isReported() bool {
 // probably this node's own. Then the round counts only against the nodes that other workers report
 // too.
 func (p *Probes) Add(targets []string, reached map[string]bool, others []Peer) {
-	// Witnesses are extra nodes that the caller checks when no target answers; they appear only in
-	// reached. If all other nodes are targets already, the targets beyond the first probedNeighbors
-	// serve as witnesses.
+	// Witnesses are extra nodes that the caller checks when no target answers, to learn whether
+	// this node is cut off. They are keys of the map reached, but are not in targets. If all other
+	// nodes are targets already, the targets beyond the first probedNeighbors serve as witnesses.
 	hasWitness := len(reached) > min(len(targets), probedNeighbors)
 	if hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true) {
 		p.isolated++
@@ -76,7 +76,7 @@ func (p *Probes) Add(targets []string, reached map[string]bool, others []Peer) {
 
 // Report returns the nodes that this worker cannot call, sorted, and whether it can call no node. A
 // node is reported after two consecutive failed checks. One successful check withdraws the report.
-// After four failed checks, that takes four consecutive successful checks.
+// After four failed checks, the report is withdrawn only after four consecutive successful checks.
 func (p *Probes) Report() (unreached []string, isolated bool) {
 	for node, state := range p.nodes {
 		if state.isReported() {

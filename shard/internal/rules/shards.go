@@ -18,8 +18,9 @@ const (
 	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
 
 	// A shard is cleared when it has run twice as long as it took to fail, and at least
-	// minClearing. A suspect can be left without an owner, while other suspects run, only if its
-	// time to be cleared is at most maxTurn. A trial also delays the next trial by at most maxTurn.
+	// minClearing. A suspect may have to wait without an owner while other suspects run, but only
+	// if it needs at most maxTurn of running to be cleared. A trial also delays the next trial by
+	// at most maxTurn.
 	minClearing, maxTurn = 5 * time.Second, time.Minute
 
 	// failingTime is how long a shard must keep failing, after another shard has started well,
@@ -36,8 +37,8 @@ const (
 	// time since the first error.
 	minDeathPause, minErrorPause, maxQuarantinePause = 15 * time.Second, time.Minute, time.Hour
 
-	// A ledger has at most MaxDeaths deaths that count against a shard, MaxDeaths deaths that no
-	// longer do, and maxTroubles shards with errors.
+	// A ledger has at most MaxDeaths open deaths, which still count against a shard, and MaxDeaths
+	// closed deaths, which no longer do. It has at most maxTroubles shards with errors.
 	MaxDeaths, maxTroubles = 32, 32
 )
 
@@ -91,8 +92,8 @@ func (j *shardJudge) open(index int, began record.Instant) *record.Trouble {
 	return j.Ledger.Find(index)
 }
 
-// countErrors adds the failures that the workers report to the ledger. The same failure appears in
-// the reports of several calls, and must count only once.
+// countErrors adds the failures that the workers report to the ledger. Several calls of JudgeShards
+// see the same failure in those reports, and it must count only once.
 func (j *shardJudge) countErrors() {
 	for _, w := range j.Workers {
 		for _, a := range w.Recent {
@@ -118,9 +119,9 @@ func (j *shardJudge) countErrors() {
 	}
 }
 
-// compare marks the shards that fail while other shards start well. If no shard has started since
-// the failures began, it is enough that another shard runs well, and that no second shard has begun
-// to fail at about the same time.
+// compare sets Trouble.Compared for each shard that fails while other shards start well. If no
+// shard has started since the failures began, it is enough that another shard runs well, and that
+// no second shard has begun to fail at about the same time.
 func (j *shardJudge) compare() {
 	for index, s := range j.Shards {
 		if s.Since > j.started && j.hasRun(index, startSlack) && !j.failed.Has(index) && j.Ledger.Find(index) == nil {
@@ -185,8 +186,8 @@ func (j *shardJudge) newestWorker() (run uint64) {
 }
 
 // isCredible reports whether a failure on w is evidence against the shard. Normally w must not be
-// failing. But a worker is failing as soon as its only shard fails. So the failure also counts if w
-// has run a shard well before, and no good worker has room.
+// failing. But a worker is failing as soon as its only shard fails, even if the shard is to blame.
+// So the failure also counts if w has run a shard well before, and no good worker has room.
 func (j *shardJudge) isCredible(w record.Worker) bool {
 	return !w.Failing || w.Worked && len(j.Vacant) == 0
 }
@@ -275,8 +276,8 @@ func (j *shardJudge) verdict() (v ShardVerdict) {
 	v.Ledger.Deaths = append(v.Ledger.Deaths, j.Ledger.Deaths...) // nil if it is empty
 	v.Ledger.Troubles = append(v.Ledger.Troubles, j.Ledger.Troubles...)
 
-	// The suspects of a death are divided among the workers, so each further death leaves fewer
-	// suspects.
+	// Divide the suspects of a dead worker among the workers. The next worker that dies then has
+	// fewer suspects.
 	parts := max(len(j.Workers), 2)
 	for index := range j.Shards {
 		if r := j.deathsOf(index); r.suspect {

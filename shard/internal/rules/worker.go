@@ -23,16 +23,16 @@ const (
 	maxHold = 2 * time.Second
 
 	// The limits of the pause before a failing worker is tried again. Calls wait while the shard of
-	// a trial loads, so a pause also lasts at least pausePerLoad times as long as the failed load
-	// took, up to maxLoadPause.
+	// a trial loads, so trials with long loads must be rare. A pause therefore also lasts at least
+	// pausePerLoad times as long as the failed load took, up to maxLoadPause.
 	minTrialPause, maxTrialPause = 250 * time.Millisecond, time.Minute
 	pausePerLoad, maxLoadPause   = 10, time.Hour
 
 	// How long a shard avoids a worker on which it has failed.
 	minAvoidance, MaxAvoidance = 10 * time.Second, 2 * time.Minute
 
-	// Without a LoadTimeout, a load is reported after SlowLoad. It is canceled after hungLoad if
-	// another worker has loaded the shard fasterFactor times as fast.
+	// Without a LoadTimeout, a load is reported after SlowLoad. It is canceled when it has taken
+	// the time hungLoad, if another worker has loaded the shard fasterFactor times as fast.
 	SlowLoad, hungLoad, fasterFactor = 20 * time.Second, 10 * time.Minute, 10
 
 	// Memory is how long a failure or a death is remembered.
@@ -46,9 +46,9 @@ const (
 type History struct {
 	strikes map[int]time.Time // by index
 	failing bool
-	// onset is minProof before the worker became failing. Comparison returns only shards with a
-	// later strike. A shard with an earlier strike may run well elsewhere only because it loaded
-	// there before a fault that all workers share began.
+	// onset is the time at which the worker became failing, minus minProof. History.Comparison
+	// returns only shards with a later strike. A shard with an earlier strike proves nothing by
+	// running well elsewhere: it may have loaded there before a shared fault began.
 	onset   time.Time
 	outdone bool // a shard that failed or was slow here has run well on another worker
 
@@ -98,7 +98,8 @@ func (h *History) Judge(f Facts) (v WorkerVerdict) {
 	h.outdone = h.AwaitsComparison() && f.RunsElsewhere || h.outdone && h.failing && h.pauses > 0
 
 	// A worker that has never run a shard well becomes unready even if most workers are failing. It
-	// may run a broken release, whose roll-out must stop however many workers have been updated.
+	// may run a broken release. Unready nodes stop the roll-out of that release, and must do so
+	// even if most workers have been updated.
 	v.Unready = h.outdone && !f.Runs && !f.Client && !(h.worked && f.mostFail())
 	v.Report, v.Changes = h.report(f)
 	return v
