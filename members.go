@@ -78,7 +78,7 @@ func (n *Node) awaitConflict() {
 	case err := <-n.gossip.Fatal():
 		err = n.gossipError(n.running, err)
 		n.log.Error("this node must stop", "error", err)
-		go n.end(err) // end waits for this goroutine, and Close waits for end
+		go n.end(err) // n.end waits for this goroutine, and Close waits for n.end
 	}
 }
 

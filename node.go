@@ -60,7 +60,7 @@ type Node struct {
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip
 	fence      *gossip.Fence
-	strangers  chan membership.Greeting // unknown nodes, which upkeep passes to gossip; capacity 1
+	strangers  chan membership.Greeting // unknown nodes, which package upkeep passes to gossip; capacity 1
 	source     peerlist.Source
 	locations  []kithtype.Location // where the list, the key and the state were found
 	list       *peerlist.List
@@ -87,7 +87,7 @@ type Node struct {
 	cancel  context.CancelCauseFunc
 	running context.Context // ends when the node begins to close
 	stop    context.CancelFunc
-	wg      sync.WaitGroup // goroutines of the node; they end when the context running ends
+	wg      sync.WaitGroup // goroutines of the node; they end when n.running ends
 
 	health     doctor.Monitor
 	stragglers *straggler.Tracker

@@ -51,14 +51,14 @@ func (n *Node) TransferLeader(ctx context.Context, name string) error {
 //
 //   - Clients cannot crowd out nodes. Nodes may exceed Sessions, QueueSlots, and the quota of
 //     sessions, locks and groups by 50 %.
-//   - Events never fail because of the quota, and never use space that a lock needs. The cluster
-//     drops the oldest events instead.
+//   - Firing a named event (see [Node.Event]) never fails because of the quota, and these events
+//     never use space that a lock needs. The cluster drops the oldest events instead.
 //   - kith's own small keys, such as the marks of drained nodes, may exceed the quota by 1 MiB.
 type Limits struct {
 	// StateBytes is the quota of all keys and values; each key counts 160 bytes extra. The default
-	// is 1 GiB. Locks, groups, sessions and events have a separate quota of an eighth of
-	// StateBytes, so they keep working when the quota of the keys is full. Every node keeps all of
-	// this in memory.
+	// is 1 GiB. Locks, groups, sessions and the named events of [Node.Event] have a separate quota
+	// of an eighth of StateBytes, so they keep working when the quota of the keys is full. Every
+	// node keeps all of this in memory.
 	StateBytes uint64 `json:"state_bytes"`
 	// KeyBytes bounds the name of a key. The default is 1 KiB, the maximum 16 KiB.
 	KeyBytes uint64 `json:"key_bytes"`
@@ -79,7 +79,8 @@ type Limits struct {
 	QueueSlots uint64 `json:"queue_slots"`
 	// Sessions bounds the open sessions. The default is 65536.
 	Sessions uint64 `json:"sessions"`
-	// Events bounds the events that are remembered. The default is 65536.
+	// Events bounds the number of named events (see [Node.Event]) that the cluster remembers. The
+	// default is 65536.
 	Events uint64 `json:"events"`
 }
 

@@ -35,9 +35,9 @@ import (
 // Lead is still running on the old handle, that call keeps its lock or position until the call's
 // context ends.
 //
-// A program in another process must compute its own deadline. Start at the time at which the
-// program sent the last successful renewal, add 99 % of the TTL, and subtract the time that the
-// program needs to stop.
+// A program in another process must compute for itself the deadline by which it has to stop using
+// what it holds. Start at the time at which the program sent the last successful renewal, add 99 %
+// of the TTL, and subtract the time that the program needs to stop.
 type Client struct {
 	id      string
 	ttl     time.Duration
@@ -61,9 +61,9 @@ func (n *Node) Client(id string, ttl time.Duration) *Client {
 // Reads still work.
 //
 // For keys and for the client's own locks and members, the session is checked atomically with the
-// change. For events, revocations, and transactions with the maximum number of operations (see
-// [Limits]), the session is checked first, and might end between that check and the commit of the
-// change.
+// change. For the named events of [Node.Event], revocations, and transactions with the maximum
+// number of operations (see [Limits]), the session is checked first, and might end between that
+// check and the commit of the change.
 func (n *Node) ClientInSession(id string, session uint64) *Client {
 	return n.newClient(remote.Bind(n.raft, id, session), id, 0)
 }

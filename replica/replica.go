@@ -51,7 +51,7 @@ type Replica struct {
 
 	mu       sync.Mutex // guards the fields below
 	failures []error
-	waited   bool // Wait was called, so the lists in work no longer change
+	waited   bool // Wait was called, so the field work no longer changes
 	work     work
 }
 
@@ -142,8 +142,8 @@ func (r *Replica) Accept(fn func(ctx context.Context, stop <-chan struct{}) erro
 
 // Serve adds an HTTP server, which listens at s.Addr. It uses TLS if s.TLSConfig has a certificate,
 // or a callback that returns a certificate. The replica starts s and shuts it down, so do not do
-// that yourself. It also wraps s.BaseContext, so that the contexts of requests end with the stop's
-// last step.
+// that yourself. It also wraps s.BaseContext, so that the contexts of requests end in the last step
+// of the stop, after the node has left.
 //
 // A request that never ends delays each stop by [Config].StopTimeout. The streams of package live
 // end by themselves; end other streams with s.RegisterOnShutdown. As with any http.Server, the stop

@@ -69,7 +69,7 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 		return err
 	}
 
-	r := newReplica(ctx, node, cfg, dropEarly) // before the API, so that no probe passes early
+	r := newReplica(ctx, node, cfg, dropEarly) // makes /readyz fail, so call it before the API starts
 	return r.run(func(ctx context.Context, r *Replica) (err error) {
 		if r.api, err = startAPI(ctx, node, cfg.API, listener); err != nil {
 			return err

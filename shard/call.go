@@ -210,8 +210,9 @@ func (c *call) expired(ctx context.Context, waiting error) error {
 	return &outcome.Error{Err: fmt.Errorf("%w: %w", waiting, context.Cause(ctx)), Outcome: outcome.NotDone}
 }
 
-// callHead is the size of a request's header. The header has the count and the index in two bytes
-// each, and the length of the key in four, all big-endian. The key and the body follow.
+// callHead is the size of a request's header. The header has the number of shards in the set and
+// the shard's index in two bytes each, and the length of the key in four, all big-endian. The key
+// and the body follow.
 const callHead = 8
 
 func encodeCall(to address, key string, body []byte) []byte {
@@ -241,13 +242,14 @@ func decodeCall(request []byte) (to address, key string, body []byte, err error)
 	return to, string(request[callHead:end]), request[end:], nil
 }
 
-// hasRequestID is a flag in the header's count. It means that the body was made by encodeRequest.
-// No valid count has this bit, so releases before 0.6.0 refuse the call as not done.
+// hasRequestID is a flag in the header field that holds the number of shards. It means that the
+// body was made by encodeRequest. No valid number of shards has this bit, so releases before 0.6.0
+// refuse the call as not done.
 const hasRequestID = 1 << 15
 
 // requestHead is the size of the header that encodeRequest writes. Four bytes hold the milliseconds
 // since the first attempt, or 0 in the first attempt. One byte holds the length of the request ID.
-// The ID and the event follow.
+// The ID follows, and then the event for the shard's journal.
 const requestHead = 5
 
 func encodeRequest(r journal.Request, event []byte) []byte {

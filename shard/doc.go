@@ -36,8 +36,9 @@
 //
 // Successors are chosen so that the shards stay balanced after the loss of one worker or zone.
 // Within that rule, they are spread by weight. So if only a few workers have less than their share,
-// those workers are the successors of most shards. In small sets, too, a few workers are the
-// successors of all shards. Use [MaxShards] to limit how many shards one worker takes over.
+// those workers are the successors of most shards, because a balanced takeover fills them up first.
+// In small sets, too, a few workers are the successors of all shards. Use [MaxShards] to limit how
+// many shards one worker takes over.
 //
 // In three cases, a shard that loses its owner must wait for the next plan: its successor has
 // failed too, the shard is suspected of crashing its owners, or the quota of locks is almost used
@@ -70,9 +71,9 @@
 // a set with only three or four workers. In a roll-out, workers that end by Close or are killed
 // count as crashed. Workers that end by Leave do not.
 //
-// Workers that are killed at random can still get a healthy shard quarantined, until its first
-// trial after 15 s. In simulations, that happens in up to a tenth of all series of 100 kills, and
-// more often if another shard really does crash its owners.
+// Workers that are killed at random can still get a healthy shard quarantined, until the shard is
+// first tried again after 15 s. In simulations, that happens in up to a tenth of all series of 100
+// kills, and more often if another shard really does crash its owners.
 //
 // Crashes do not count if a set has three or more workers and loses all of them at once. Nor do
 // crashes count against a shard that returns errors while other shards return errors too. If
@@ -91,5 +92,5 @@
 //
 // [OpenMachine] keeps state that follows a shard to its next owner, also after a crash. [Do] applies
 // an event to it exactly once, from any node. [Reshard] changes the number of shards. The cluster
-// forgets a set's count when the last worker has gone, but journals keep their count.
+// forgets a set's number of shards when the last worker has gone, but journals keep that number.
 package shard

@@ -7,7 +7,8 @@ import (
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-// withheld stands in for the owner of a shard that must get none, while an assigner runs.
+// withheld marks a shard that must stay without an owner. It takes the place of the owner's index
+// while an assigner runs.
 const withheld = -2
 
 // suspectLoad has the number of suspects that assignSuspects has given a worker, and the lowest
@@ -18,15 +19,16 @@ func (l suspectLoad) admits(s rules.Suspect) bool {
 	return l.count < min(cmp.Or(l.limit, s.Limit), s.Limit)
 }
 
-// assignSuspects chooses a worker for each suspect. A suspect that is on trial is entered in
-// owners, so that it displaces no other shard. Any other suspect is marked in fixed, so that
-// balance counts it in the worker's share but does not move it.
+// assignSuspects chooses a worker for each shard that is suspected of crashing its owners. A
+// suspect that is on trial is entered in owners. assigner.balance skips such shards, so the suspect
+// displaces no other shard. Any other suspect is marked in fixed, so that assigner.balance counts
+// it in the worker's share but does not move it.
 func (a assigner) assignSuspects(owners []int, fixed []bool) {
 	for _, s := range a.verdict.Suspects {
 		fixed[s.Index] = false
 	}
 
-	// A worker has room unless it is full of shards that balance cannot move.
+	// A worker has room unless it is full of shards that assigner.balance cannot move.
 	counts, held := countOwned(len(a.workers), owners), countOwned(len(a.workers), a.holders)
 	for i, holder := range a.holders {
 		if fixed[i] && owners[i] == none {

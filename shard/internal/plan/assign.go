@@ -20,7 +20,7 @@ type constraints struct {
 	limits []int  // the maximum number of shards for each worker
 	fixed  []bool // for each shard, whether it must stay with its current owner, if any
 
-	zones []string // of each worker, "" for none
+	zones []string // the zone of each worker; "" if it has no zone
 
 	// spread makes the first workers get the larger shares, even if that causes a move.
 	spread bool
@@ -77,7 +77,7 @@ func assignOwners(weights []int, c constraints, current assignment) []int {
 	return owners
 }
 
-// gains returns how many shards each worker would gain if they had these weights.
+// gains returns how many shards each worker would gain if the workers had these weights.
 func (c constraints) gains(total int, weights, counts []int) []int {
 	room := c.shares(total, weights, counts)
 	for w := range room {

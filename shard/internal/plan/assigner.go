@@ -56,8 +56,8 @@ func takers(set string, workers []candidate) []int {
 	return indexes
 }
 
-// assigner has the input from which run makes an assignment. Its fields refer to a worker by an
-// index into workers, or by the constant none.
+// assigner has the input from which its method run makes an assignment. Its fields refer to a
+// worker by an index into workers, or by the constant none.
 type assigner struct {
 	workers []candidate
 	takers  []int
@@ -68,7 +68,7 @@ type assigner struct {
 	holders []int
 	current assignment
 
-	tries  []int // for each worker, the shard of its trial, or none; run fills in new trials
+	tries  []int // for each worker, the shard of its trial, or none; a.run fills in new trials
 	spread bool  // see constraints
 }
 
@@ -113,9 +113,9 @@ func (a assigner) run() assignment {
 	return next
 }
 
-// fixed returns the shards that balance must leave on their takers. While moves are unsafe, because
-// no worker is good or the verdict suspends moves, these are all shards. Otherwise they are the
-// shards that load slowly, or have failed and not yet run well.
+// fixed returns the shards that a.balance must leave on their takers. While moves are unsafe,
+// because no worker is good or the verdict suspends moves, these are all shards. Otherwise they are
+// the shards that load slowly, or have failed and not yet run well.
 func (a assigner) fixed(healthy bool) []bool {
 	fixed := make([]bool, len(a.holders))
 	for i, holder := range a.holders {
@@ -145,7 +145,7 @@ func unassigned(count int) assignment {
 
 // keepOnOthers assigns the shards that stay on workers other than takers. If any worker is good,
 // failing and untried workers keep the shards that they run or have for a trial. Drained workers
-// keep their shards while moves are unsafe; see fixed.
+// keep their shards while moves are unsafe; see a.fixed.
 func (a assigner) keepOnOthers(owners []int, healthy bool) {
 	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || a.verdict.Hold}
 	for i, holder := range a.holders {
@@ -328,8 +328,8 @@ func (a assigner) assignRest(owners []int) {
 	}
 }
 
-// completeSuccessors chooses the successors of the shards that balance has not assigned. It picks a
-// taker on which the shard has not failed, in another zone than the owner if possible. If a shard
+// completeSuccessors chooses the successors of the shards that a.balance has not assigned. It picks
+// a taker on which the shard has not failed, in another zone than the owner if possible. If a shard
 // is lent to a worker for a trial, its former owner becomes the successor, and so gets it back.
 func (a assigner) completeSuccessors(next assignment, failed record.Bitmap) {
 	counts := countOwned(len(a.workers), next.owners)

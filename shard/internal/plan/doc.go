@@ -6,10 +6,10 @@
 //
 // # Which workers a plan has
 //
-// A plan includes all workers that use the set's count and are not leaving. A node flaps if it
-// keeps losing its workers. A new worker on such a node must first stay for [rules.Flaps.Delay],
-// which is 2 s after the node's second loss, and 4 s after the third. The worker need not wait if
-// no other worker is in good standing.
+// A plan includes all workers that agree with the planner on the number of shards and are not
+// leaving. A node flaps if it keeps losing its workers. A new worker on such a node must first stay
+// for [rules.Flaps.Delay], which is 2 s after the node's second loss, and 4 s after the third. The
+// worker need not wait if no other worker is in good standing; see [View.Standing].
 //
 // # When a plan is due
 //
@@ -27,17 +27,17 @@
 //  5. If a worker has changed its standing, its zone, or its report of trials, failed shards or
 //     slow loads, a plan is due 50 ms after the last plan, plus 30 µs for each shard. A worker that
 //     has just become the planner plans at once.
-//  6. The plan's ledger records failed shards and the deaths of their owners. No event shows that
-//     such a shard has recovered, so the planner reviews the ledger periodically. While shards fail
-//     or are suspected of crashes, a review is due after 1 s, plus 150 µs for each shard. While a
-//     death counts against a shard that is not a suspect, a review is due after 10 s; a single
-//     death counts for 15 minutes. If the ledger has only deaths that no longer count against any
-//     shard, a review is due after 15 minutes.
+//  6. The plan's ledger records failed shards and the deaths of their owners. Nothing notifies the
+//     planner when such a shard has recovered, so the planner reviews the ledger periodically.
+//     While shards fail or are suspected of crashes, a review is due after 1 s, plus 150 µs for
+//     each shard. While a death counts against a shard that is not a suspect, a review is due after
+//     10 s; a single death counts for 15 minutes. If the ledger has only deaths that no longer
+//     count against any shard, a review is due after 15 minutes.
 //
 // The times in rules 5 and 6 count from the last call of Make, even if that call kept the plan. If
-// nodes are busy, the 5 s of rule 2 grow by ten scheduling delays, and the 300 ms of rule 4 by
-// four. During that extra time, Decide asks to be called again within 500 ms, because the nodes may
-// stop being busy.
+// nodes are busy, the 5 s of rule 2 grow by ten scheduling delays (see [Facts].Delay), and the
+// 300 ms of rule 4 by four. During that extra time, Decide asks to be called again within 500 ms,
+// because the nodes may stop being busy.
 //
 // # Who gets which shard
 //

@@ -6,8 +6,8 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// makePlan returns a plan that starts from the current state of the locks. The caller sets the
-// fields workers, verdict and spread of input. before may be nil.
+// makePlan returns a plan that starts from the current state of the locks. The caller sets
+// input.workers, input.verdict and input.spread. before is the previous plan, and may be nil.
 func makePlan(set string, c record.Content, input assigner, before *record.Plan) *record.Plan {
 	workers := input.workers
 	input.takers, input.tries = takers(set, workers), trials(before, workers)
@@ -45,7 +45,7 @@ func makePlan(set string, c record.Content, input assigner, before *record.Plan)
 	return p
 }
 
-// locate returns the fields holders and current of an assigner.
+// locate returns the values for assigner.holders and assigner.current.
 func locate(c record.Content, a assigner, before *record.Plan) (holders []int, current assignment) {
 	indexOf, takerIndexOf := make(map[uint64]int), make(map[uint64]int)
 	for i, w := range a.workers {
@@ -87,14 +87,15 @@ func locate(c record.Content, a assigner, before *record.Plan) (holders []int, c
 		}
 		current.owners[i] = firstWorker(ids, takerIndexOf, none)
 
-		// A move that has begun should continue.
+		// Prefer the planned owner as the successor, so that a move that has begun continues.
 		ids = slices.Insert(ids, 0, owner)
 		current.successors[i] = firstWorker(ids, takerIndexOf, current.owners[i])
 	}
 	return holders, current
 }
 
-// trials returns, for each worker, the shard of its ongoing trial, or none. p may be nil.
+// trials returns, for each worker, the shard of its ongoing trial, or the constant none. p may be
+// nil.
 func trials(p *record.Plan, workers []candidate) []int {
 	tries := slices.Repeat([]int{none}, len(workers))
 	for i, c := range workers {
@@ -106,7 +107,7 @@ func trials(p *record.Plan, workers []candidate) []int {
 }
 
 // firstWorker looks up the candidates in indexOf, and returns the first index that differs from
-// except. It returns none if there is no such index.
+// except. It returns the constant none if there is no such index.
 func firstWorker(candidates []uint64, indexOf map[uint64]int, except int) int {
 	for _, id := range candidates {
 		if i, ok := indexOf[id]; ok && i != except {

@@ -14,11 +14,11 @@ import (
 // workers of the current plan.
 type roster struct {
 	members []record.Member
-	all     []candidate // members, converted for an assigner
+	all     []candidate // the field members, converted for an assigner
 	kept    []candidate // the candidates that are also in the current plan
 	lost    bool        // the current plan has a worker that is not in members
 
-	// Each of these times is zero if there is no such worker.
+	// Each of these times is zero if the worker that it refers to does not exist.
 	joinsAt  time.Time // when a plan is due for the first new worker in members
 	admitsAt time.Time // when the next worker that is left out because its node flaps may be included
 }

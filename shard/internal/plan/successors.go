@@ -9,13 +9,13 @@ import (
 type succession struct {
 	constraints
 
-	// For each worker.
+	// These fields have one element for each worker.
 	weights []int
 	owned   [][]int
 	counts  []int // the number of shards in owned
 	awaited []int // the number of shards that have the worker as their successor
 
-	// For each shard.
+	// These fields have one element for each shard.
 	current, successors []int
 }
 
@@ -77,7 +77,7 @@ func assignSuccessors(weights []int, c constraints, owners, current []int) []int
 // shards are balanced again when all these workers are lost.
 func (s *succession) planTakeover(gone ...int) (t takeover) {
 	// The shards of one owner are adjacent in t.shards, so shareOut gives them different successors
-	// in turn. So the shards are also spread if only that owner is lost.
+	// in turn. That spreads the shards even if only that owner is lost, and not its whole zone.
 	var chosen []int
 	for _, w := range gone {
 		for _, i := range s.owned[w] {
@@ -106,8 +106,8 @@ func (s *succession) planTakeover(gone ...int) (t takeover) {
 		}
 	}
 
-	// Round up the shares that let a shard keep its successor first. Then round up the shares of
-	// the workers that are the successor of the fewest shards, relative to their weight.
+	// First round up the shares for which that lets a shard keep its successor. Then round up the
+	// shares of the workers that are the successor of the fewest shards, relative to their weight.
 	left = min(left, len(tied))
 	sortFirst(tied, left, func(a, b int) int {
 		if keeps := oneIf(present[b] > room[b]) - oneIf(present[a] > room[a]); keeps != 0 {
@@ -133,9 +133,9 @@ func (s *succession) planTakeover(gone ...int) (t takeover) {
 	return t
 }
 
-// gainsWithout returns how many shards each worker gains when the workers in gone are lost. After
-// these gains, left shards remain. Each of them can go to any worker in tied, but no worker may get
-// more than one.
+// gainsWithout returns how many shards each worker gains when the workers in gone are lost. The
+// result left is the number of shards that remain after these gains. Each of them can go to any
+// worker in tied, but no worker may get more than one.
 func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 	others, lost := slices.Clone(s.weights), 0
 	for _, w := range gone {

@@ -164,7 +164,8 @@ func (v *View) PendingReports() (since time.Time, ok bool) {
 // ProbeTargets returns the nodes whose message ports this worker checks.
 func (v *View) ProbeTargets() []string { return v.targets }
 
-// Peers returns the other workers that want shards: they use the set's count, and are not leaving.
+// Peers returns the other workers that want shards: they agree with this worker on the number of
+// shards, and are not leaving.
 func (v *View) Peers() (peers []rules.Peer) {
 	for _, w := range v.members {
 		if v.isPeer(w) {
