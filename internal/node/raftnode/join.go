@@ -66,9 +66,9 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, 
 	case via == nil:
 		return peerlist.Reject(false, "%s was removed from the cluster: join through another member", n.cfg.Name)
 	case replica == nil:
-		// If the caller has run before, it starts from its own state when no member answers, so
-		// this node must not form another cluster (S1). Earlier releases do not set HasRun; they
-		// state their former address instead.
+		// If the caller has run before, it starts from its own state when no member answers. Its
+		// cluster then exists, so this node must not form another one (S1). Earlier releases do not
+		// set HasRun; they state their former address instead.
 		if request.HasRun || hello.Addr.Port() != 0 {
 			n.greeted(hello)
 		}
@@ -105,8 +105,8 @@ func (n *Node) template() *peers.Peer {
 	return self
 }
 
-// listForObserver answers an observer's request to join. It returns the agreed list if the cluster
-// accepts an observer with this name.
+// listForObserver answers an observer's request to join. It returns the agreed list (the peers list
+// in the replicated state) if the cluster accepts an observer with this name.
 func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, name string) peerlist.JoinReply {
 	list, revision := n.AgreedPeers()
 	if revision == 0 {
@@ -129,9 +129,9 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 	return peerlist.JoinReply{Peers: list}
 }
 
-// enlist asks a member to add this node to the agreed list. It does so in two cases: the node's
-// entry has been restored in its own peers file, or the node has Config.Join and was not removed
-// during this run.
+// enlist asks a member to add this node to the agreed list. It does so in two cases: an edit has
+// put the node's entry back into the node's own peers file, or the node has Config.Join and was not
+// removed during this run.
 func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, err error) {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, listing.JoinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()

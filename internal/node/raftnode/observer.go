@@ -17,8 +17,8 @@ import (
 	"github.com/kith-go/kith/internal/timeline"
 )
 
-// runObserver is the counterpart of run for an observer. An observer follows only the cluster that
-// has accepted it, because a newly formed cluster would issue the same fencing tokens again.
+// runObserver is the counterpart of Node.run for an observer. An observer follows only the cluster
+// that has accepted it, because a newly formed cluster would issue the same fencing tokens again.
 func (n *Node) runObserver() {
 	first, err := n.findMember()
 	if err != nil {
@@ -78,7 +78,8 @@ const (
 
 // dialAnyMember connects to a node that may be a member: a listed peer, a node that gossip knows,
 // or a node at an address from Config.Join. It tries several in random order, and returns the first
-// member of this observer's cluster. If there is none, it returns the answer with the highest rank.
+// member of this observer's cluster. If there is none, it returns the most useful answer; see the
+// type rank.
 func (n *Node) dialAnyMember(ctx context.Context, purpose link.Purpose) (net.Conn, link.Identity, error) {
 	addrs := n.possibleMembers()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })

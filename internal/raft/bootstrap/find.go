@@ -17,7 +17,8 @@ const (
 	waitForMore result = "wait" // a cluster may exist, or the evidence is contradictory
 )
 
-// finding is the conclusion from one round, in which the node has asked its peers and contacts.
+// finding is the conclusion from one round, in which the node has asked its peers and its contacts
+// (other nodes that may know a cluster).
 type finding struct {
 	result result
 	// members are the answers from the members of the cluster to join.
@@ -29,7 +30,8 @@ type finding struct {
 	// doubts records, by cluster ID, the reasons to suspect that a cluster is not this node's. The
 	// next round starts with these doubts.
 	doubts map[string]doubt
-	// rivals has the addresses of other empty nodes that could form a cluster; see rivals.go.
+	// rivals has the addresses of other nodes without state that could form a cluster; see
+	// rivals.go.
 	rivals map[string]string
 }
 
@@ -63,8 +65,8 @@ func (r round) find() finding {
 	}
 
 	// A cluster that answers at an address from the peers list or from Join takes precedence. Other
-	// clusters may be left over from before a restore. Such a cluster blocks the join only if one
-	// of its members has the same name as another live node.
+	// clusters may be left over from before a restore. One of those other clusters blocks the join
+	// only if one of its members has the same name as another live node.
 	best := bestAnswered(trusted)
 	if len(best) > 0 && best[0].source() <= Named {
 		contested = slices.DeleteFunc(contested, func(c *claim) bool { return len(r.twins(c)) == 0 })
@@ -117,11 +119,11 @@ func bestAnswered(claims []*claim) []*claim {
 	return nil
 }
 
-// maxReasons is the most peers that contradiction lists for each cluster.
+// maxReasons is the maximum number of peers that round.contradiction lists for each cluster.
 const maxReasons = 5
 
-// contradiction returns the state of a node that clusters expect as a member, although these
-// clusters do not match the node's peers list.
+// contradiction returns this node's state when some clusters expect it as a member, but do not
+// match its peers list.
 func (r round) contradiction(claims []*claim, doubts map[string]doubt) State {
 	s := State{Phase: Waiting}
 	for _, c := range claims {
@@ -217,9 +219,9 @@ func (r round) objections(unanswered []*claim) (all []Wait) {
 // has asked all listed peers. It returns the nodes to wait for:
 //
 //   - nodes that run release 0.2.0, or know of a cluster;
-//   - if this node is the only voter, also peers that are silent, and peers whose lists give this
-//     node's name to another node. A silent peer, or that other node, might be the voter of an
-//     existing cluster by now.
+//   - if this node is the only voter, also peers that are silent, and peers in whose lists this
+//     node's name leads to another node. A silent peer, or that other node, might be the voter of
+//     an existing cluster by now.
 func (r round) lastObjections() (all []Wait) {
 	errs := r.failures()
 	for _, name := range slices.Sorted(maps.Keys(errs)) {
@@ -265,7 +267,8 @@ func (r round) yields(dial Event) bool {
 	i := slices.IndexFunc(claims, func(c *claim) bool { return c.clusterID == dial.ClusterID && len(c.members) > 0 })
 
 	// If the other cluster has a member with this node's name, that cluster is the older one,
-	// whatever the clocks say: the member must date from an earlier state directory.
+	// whatever the clocks say: that member can only have been added while this node had an earlier
+	// state directory.
 	hasMember := dial.Kind == MemberDialed
 	if i < 0 {
 		return hasMember && !r.plan.lists(dial.Name)

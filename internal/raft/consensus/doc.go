@@ -21,10 +21,10 @@
 // The loop makes decisions, and never waits for a disk, a peer or the program. It is not one fixed
 // goroutine. Goroutines put work into the inbox, and a pass of the loop processes all of that work
 // while holding raftMu. A goroutine that has just read a frame, finished a write or seen a tick
-// runs the pass itself, unless a pass is already running (core.tryProcess). Two worker goroutines
-// run the remaining passes. The workers also write to the disk, without holding raftMu; only one
-// worker writes at a time. Where comments say that something belongs to the Raft loop, they mean
-// the goroutine that holds raftMu.
+// runs the pass itself, unless a pass is already running (core.tryProcess). Two background
+// goroutines run the remaining passes. These two also write to the disk, one at a time and without
+// holding raftMu. Where comments say that something belongs to the Raft loop, they mean the
+// goroutine that holds raftMu.
 //
 // The mutex core.mu lets other goroutines read the state machine. A goroutine that changes the
 // state machine locks raftMu first, and then core.mu. The inbox, proposals, reads and sessions each
@@ -75,7 +75,8 @@
 // changes, and when no result arrives in time. The state machine applies each command only once
 // (S8). Raft does not forward proposals (S7): nodes send batches to the leader, which combines the
 // batches of all nodes into entries. The leader adds the facts that no other node is allowed to
-// decide: its term, the agreed time (leader_time.go), and the sessions that end.
+// decide: its term, the time that all nodes use for the entry (leader_time.go), and the sessions
+// that end.
 //
 // # Reads
 //
@@ -127,13 +128,14 @@
 //   - If a session has a longer or stretched TTL, its locks pass to other nodes correspondingly
 //     later.
 //   - If a round trip and an fsync together take 40 to 800 ms, a takeover can take 15 s longer. If
-//     fsyncs take 250 ms or more, writes and findings can take 30 s.
+//     fsyncs take 250 ms or more, it can take 30 s until writes succeed and kith doctor reports the
+//     fault.
 //   - Nodes do not relay Raft's messages. So a learner or observer that cannot reach the leader
 //     stays out of service. A voter that cannot reach the leader also stays out of service, unless
 //     another leader would reach more voters.
 //   - A node must receive the writes that it has missed before its own writes return. On a link
 //     with little bandwidth, the node's session can end meanwhile. A leader with such links is not
-//     replaced while its entries keep arriving.
+//     replaced while its entries keep arriving at the followers.
 //   - After two recent moves of leadership, further moves wait; see package handover.
 //   - If a node's writes do not reach the leader, the node's locks pass to other nodes one second
 //     later for each 64 KiB in its largest batch.
@@ -142,8 +144,8 @@
 // distinguish a blocked port from a very busy node, and it misses a blocked logger while there is
 // nothing to log.
 //
-// Finally, the document promises that a node without a fault keeps its duties, and that leadership
-// settles. The exceptions are:
+// Finally, the document promises that a node without a fault keeps its session, locks, slots and
+// shards, and that leadership settles. The exceptions are:
 //
 //   - A node that is slow or catching up can lose its session if the grant or revocation of one of
 //     its locks is among the entries that it has not applied.
@@ -152,12 +154,12 @@
 //   - While a move of leadership waits, a follower without a working link to the leader can lose
 //     its session.
 //   - A client that renews through a node with a fault or a slow link can lose its session.
-//   - When a worker is lost, restoring the balance can move the shards of other nodes. If the
-//     owners of a shard lose three sessions, the shard is suspected of crashing its owners.
+//   - When a worker of package shard is lost, rebalancing can move the shards of other nodes. If
+//     the owners of a shard lose three sessions, the shard is suspected of crashing its owners.
 //   - Sudden delays beyond the election timeout cause elections until the timeouts have adapted.
 //   - If the leader or most voters get busy, leadership can move as the load begins and ends.
 //   - Replacing a leader can take several elections. A voter whose links flap can also cause
-//     several elections, and can lose its vote twice.
+//     several elections, and can be demoted to a learner twice.
 //
 // # Nodes that do not vote
 //

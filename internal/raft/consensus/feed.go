@@ -17,7 +17,8 @@ type servedFeed struct {
 }
 
 // serveFeed starts an observer's feed, and reads the observer's proposals, interests and renewals
-// from the same connection. It blocks until the connection has ended.
+// from the same connection. Interests name the changes that the observer wants to get at once.
+// serveFeed blocks until the connection has ended.
 func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 	if s.Feature() < state.ObserverFeature {
 		return ErrNoObservers // older members would halt on the entry that registers an observer (S9)

@@ -2,7 +2,8 @@
 // work: its disk hangs, entries do not arrive, or its proposals are lost. The node has a symptom
 // when it has waited for something longer than a limit:
 //
-//   - Hung: a write to the disk has taken 3 s. The node falls silent, and renews no session.
+//   - Hung: a write to the disk has taken 3 s. The node neither sends nor answers heartbeats, does
+//     not propose or read, and renews no session.
 //   - Stalled: the node is Hung, or the Raft loop has finished no work for 3 s. The node is not
 //     ready, and serves no observer.
 //   - Lagging: a committed entry has not been applied for 1 s. The node does not take a late answer
@@ -14,14 +15,15 @@
 //   - Stranded: the node has had no leader for 1 s. The limit is 5 s if the node has not had a
 //     leader yet. A node without a vote reports this symptom to the voters.
 //
-// In a busy program, the limits grow with the scheduling delay (S22). The limits of Hung and
-// Stalled grow by three times this node's own delay. Behind, Unfed and Overdue depend on the
-// cluster, so their limits grow by eight times the delay of this node or the voters. A distant
-// voter becomes Unfed up to 6 s later, because it takes longer to replace a leader over slow links.
+// In a busy program, the limits grow with the scheduling delay, which is the time that goroutines
+// wait for a processor (S22). The limits of Hung and Stalled grow by three times this node's own
+// delay. Behind, Unfed and Overdue depend on the cluster, so their limits grow by eight times the
+// delay of this node or the voters. A distant voter becomes Unfed up to 6 s later, because it takes
+// longer to replace a leader over slow links.
 //
-// An overload is not a symptom. A node reports an overload if results arrive, but its queue has not
-// been empty for 3 s plus eight times the scheduling delay. A leader also reports an overload if it
-// commits entries while its oldest proposal has waited that long.
+// An overload is not a symptom. A node reports an overload if the results of its writes arrive, but
+// its queue has not been empty for 3 s plus eight times the scheduling delay. A leader also reports
+// an overload if it commits entries while its oldest proposal has waited that long.
 //
 // A node can detect all symptoms without an answer from another node, and even if its Raft loop
 // hangs. The leader's view of other members is in package verdict, which uses different terms.

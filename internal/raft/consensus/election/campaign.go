@@ -12,8 +12,8 @@ const (
 	// stagger is the minimum time between the campaigns of two voters. Voters that campaign at the
 	// same time split the vote.
 	stagger = 15 * time.Millisecond
-	// maxCampaigns limits the number of early campaigns. After the last of them, raft's election
-	// timeout applies.
+	// maxCampaigns limits the number of early campaigns, which do not wait for raft's election
+	// timeout. After the last of them, that timeout applies again.
 	maxCampaigns = 12
 )
 

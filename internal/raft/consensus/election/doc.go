@@ -17,13 +17,13 @@
 //
 //   - A follower campaigns when it has not heard from the leader for a random time between T and
 //     2T, where T is the timeout plus three times the delay.
-//   - If sessions are short, the follower waits at most a third of the shortest TTL, unless the
-//     voters that an election needs are too slow for so short a wait. When the shortest TTL grows,
-//     followers use the new TTL 3 s after the change is committed. By then the session's holder has
-//     renewed with the new TTL.
+//   - If sessions have short TTLs, the follower waits at most a third of the shortest TTL, unless
+//     the voters that an election needs are too slow for so short a wait. When the shortest TTL
+//     grows, followers use the new TTL 3 s after the change is committed. By then the session's
+//     holder has renewed with the new TTL.
 //   - A member without a leader waits like a follower, but the wait grows before each new campaign.
-//   - A member whose large packets are lost waits up to 10 s before it campaigns, if another voter
-//     reaches a majority. Package consensus implements this rule.
+//   - If the network loses a member's large packets, and another voter reaches a majority, the
+//     member waits up to 10 s before it campaigns. Package consensus implements this rule.
 //   - A member that is writing its vote does not time out before the write has finished.
 //   - When the leader is known to have crashed, the voters campaign in the order of their IDs, one
 //     response apart. Each tries up to 12 times.
@@ -47,10 +47,10 @@
 //
 // # Leaders
 //
-// A leader that has not heard from a majority for the default timeout falls silent, but stays in
-// its term. It resumes as soon as a majority of its current voters has answered. It steps down
-// after 3 s plus three times the delay. It steps down earlier if it gets a request for a pre-vote,
-// or loses a connection that it needs for a majority.
+// A leader that has not heard from a majority for the default timeout falls silent: it stops its
+// heartbeats, proposals and reads, but stays in its term. It resumes as soon as a majority of its
+// current voters has answered. It steps down after 3 s plus three times the delay. It steps down
+// earlier if it gets a request for a pre-vote, or loses a connection that it needs for a majority.
 //
 // # Types
 //

@@ -14,9 +14,9 @@ import (
 // just become busy cannot report their scheduling delay in time, and an election among these voters
 // would take so long that all sessions end.
 //
-// So the leader first falls silent, and raft gets no ticks. To the other nodes, the leader seems to
-// have stepped down, so voters that are not busy elect another leader. If the answers arrive after
-// all, the leader resumes.
+// So the leader first falls silent: raft gets no ticks, and therefore neither sends heartbeats nor
+// steps down. To the other nodes, the leader seems to have stepped down, so voters that are not
+// busy elect another leader. If the answers arrive after all, the leader resumes.
 type Patience struct {
 	// These fields count raft's ticks in this term.
 	timeout, ticks int

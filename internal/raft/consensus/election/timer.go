@@ -22,8 +22,9 @@ const (
 	// minSteps is the minimum number of steps (calls of Advance) in an election timeout, even if
 	// the steps are delayed.
 	minSteps = timeouts.ElectionTicks / timeouts.HeartbeatTicks
-	// timeoutsPerTTL limits the timeout to a sixth of the shortest session. Raft may wait for two
-	// timeouts, which leaves two thirds of the TTL for the last renewal and the election.
+	// timeoutsPerTTL limits the timeout to a sixth of the shortest TTL of any session. Raft may
+	// wait for two timeouts, which leaves two thirds of the TTL for the last renewal and the
+	// election.
 	timeoutsPerTTL = 6
 	// maxResponse is the response time at which the election timeout reaches timeouts.MaxElection.
 	maxResponse = timeouts.MaxElection * 2 / 5
@@ -117,14 +118,16 @@ func (t *Timer) NoteGap(gap, now time.Duration) {
 func (t *Timer) Redial() { t.redials = true }
 
 // LeaderLost is called with the last facts about a leader that is gone. It subtracts that leader's
-// scheduling delay from the response, so that the delay does not slow the next campaigns.
+// scheduling delay from the recorded response time, so that the delay does not slow the next
+// campaigns.
 func (t *Timer) LeaderLost(f Facts, now time.Duration) {
 	_, t.response = t.needed(f)
 	t.since = now
 }
 
 // Connected notes a new connection to a member. The timeout grows while there is no leader (see
-// stretch). This node might reach a majority now, so that growth starts again from zero.
+// Timer.stretch). Connected restarts that growth from zero, because this node might reach a
+// majority now.
 func (t *Timer) Connected(now time.Duration) { t.since = now }
 
 // Timeout returns the current election timeout. Raft campaigns after one to two times this timeout.
@@ -156,9 +159,9 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	return f.withinSessions(least, generous)
 }
 
-// withinSessions chooses a timeout between least and generous. least is the timeout that an
-// election needs, and generous allows for all busy voters. The result is the longest timeout in
-// that range that the shortest session permits.
+// withinSessions chooses a timeout between its two arguments. least is the timeout that an election
+// needs, and generous also allows for the scheduling delay of all busy voters. The result is the
+// longest timeout in that range that the shortest TTL permits; see timeoutsPerTTL.
 func (f Facts) withinSessions(least, generous time.Duration) time.Duration {
 	return min(generous, max(least, f.ShortestTTL/timeoutsPerTTL))
 }
@@ -213,8 +216,8 @@ func (t *Timer) TickIsDue(now time.Duration) bool {
 	return true
 }
 
-// Estimate updates the estimate of how long a member takes to answer with a new sample, and returns
-// the result. The estimate rises to a slower sample at once, and falls towards a faster sample
+// Estimate uses a new sample to update the estimate of a member's response time, and returns the
+// result. The estimate rises to a slower sample at once, and falls towards a faster sample
 // gradually. hop is the scheduling delay between the two nodes.
 func Estimate(estimate, sample, hop time.Duration) time.Duration {
 	sample = limit(sample, hop)

@@ -28,8 +28,8 @@ func (v Voters) IsMajority(match func(id uint64) bool) bool {
 	}) == 0
 }
 
-// MajorityTime returns how long the fastest majority takes. The function of returns the time of
-// each other voter. This node's own time counts as 0.
+// MajorityTime returns how long the fastest majority takes. It calls the argument "of" to get the
+// time of each other voter. This node's own time counts as 0.
 func (v Voters) MajorityTime(of func(id uint64) time.Duration) time.Duration {
 	return max(v.median(v.Incoming, of), v.median(v.Outgoing, of))
 }

@@ -15,8 +15,9 @@ const moveCost = 5 * time.Minute
 // writes, and restarts the TTLs of sessions whose holders have died (S11).
 var moveDelays = [...]time.Duration{timeouts.Report / 2, timeouts.Report / 2, 7 * time.Second, 30 * time.Second, moveCost}
 
-// Account is a kind of move. Each account counts its moves separately, so that moves for speed
-// never delay a move that is needed to keep sessions alive.
+// Account is a kind of move. Each account counts its moves separately, so that moves away from a
+// slow or busy leader (Speed) never delay a move away from a leader with broken links (Links),
+// which is needed to keep sessions alive.
 type Account int
 
 // The accounts.
@@ -35,8 +36,9 @@ type Budget struct {
 // Debt returns the time until all moves of an account are forgotten.
 func (b *Budget) Debt(a Account, now time.Duration) time.Duration { return max(0, b.paid[a]-now) }
 
-// Adopt takes over the debt that another node reports, if that debt includes a move that this node
-// has not counted. Adopt ignores a small difference, which comes from the age of the report.
+// Adopt takes over the debt (see [Budget.Debt]) that another node reports, if that debt includes a
+// move that this node has not counted. Adopt ignores a small difference, which comes from the age
+// of the report.
 func (b *Budget) Adopt(a Account, debt, now time.Duration) {
 	if debt > b.Debt(a, now)+moveCost/10 && !mutation.Bug(mutation.ForgetMoves) {
 		b.paid[a] = now + min(debt, moveCost*time.Duration(len(moveDelays)))

@@ -5,8 +5,8 @@
 // # Reasons
 //
 // Leadership moves for the first of these reasons that holds and whose waiting time is over. Some
-// waiting times come from an account of the budget, which is described below. In a busy program,
-// all times grow with the scheduling delay.
+// waiting times depend on the number of recent moves, which are counted in two accounts, Links and
+// Speed; see "The budget" below. In a busy program, all times grow with the scheduling delay.
 //
 //   - NoMajority: the leader reaches no majority, and a voter with an up-to-date log reaches one.
 //     The move begins after 0.25 s.
@@ -22,17 +22,17 @@
 // NoMajority and FewerLinks rely on the other voter's reports. The move begins only if a report
 // from after the waiting time confirms that the voter still reaches more voters than the leader.
 //
-// Busy has further conditions. All sessions must be long enough to outlast the election. The
-// voter's links and its disk must be fast enough. For the disk, the voter's latest fsyncs of the
-// last 30 s are compared with the leader's. The voter's fsyncs are allowed to take longer by three
-// times the leader's scheduling delay, but by no more than 500 ms.
+// Busy has further conditions. The TTLs of all sessions must be long enough to outlast the
+// election. The voter's links and its disk must be fast enough. For the disk, the voter's latest
+// fsyncs of the last 30 s are compared with the leader's. The voter's fsyncs are allowed to take
+// longer by three times the leader's scheduling delay, but by no more than 500 ms.
 //
 // # The successor
 //
 // A successor must hear and answer the leader, have stored entries of the current term, and not be
 // stopping. The candidates are ranked by these criteria, in order:
 //
-//  1. the leader's verdict on them;
+//  1. the leader's verdict on how well they work (package verdict);
 //  2. a recent answer to a heartbeat;
 //  3. the number of voters that they reach;
 //  4. their combined scheduling delay, network distance and fsync time;
