@@ -12,10 +12,10 @@
 // # Revisions
 //
 // One counter numbers the changes of the whole cluster: of keys, locks, groups, sessions and
-// events. A transaction is one change. A key is at the revision of its last change, and no revision
-// is used twice. So if a key is still at the revision that you have read, the key has not changed
-// after your read. [Store.Update] and [IfRevision] rely on that. [IfUnchanged] makes the same check
-// for all keys with a prefix.
+// named events ([Event]). A transaction is one change. A key is at the revision of its last change,
+// and no revision is used twice. So if a key is still at the revision that you have read, the key
+// has not changed after your read. [Store.Update] and [IfRevision] rely on that. [IfUnchanged]
+// makes the same check for all keys with a prefix.
 //
 // # Counters
 //

@@ -1,4 +1,4 @@
-// Package lock provides locks and semaphores for the whole cluster, which kith's Node.Lock returns.
+// Package lock provides locks and semaphores for the whole cluster. kith's Node.Lock returns them.
 //
 //	held, err := node.Lock("migrate").Acquire(ctx)
 //	if err != nil {

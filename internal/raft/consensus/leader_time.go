@@ -27,15 +27,16 @@ import (
 // its log, while a node that kept running has counted the whole outage. Suppose that the restarted
 // node leads first, and the other node later. If the other node had kept its estimate, agreed time
 // would jump ahead, and keys that were written under the first leader would expire early. So the
-// leader states its estimate in each append, snapshot and heartbeat, and in the views that it sends
-// to observers. The other nodes follow the leader's estimate, even backwards.
+// leader states its estimate in each append, snapshot and heartbeat, and in each view, the message
+// that tells an observer who votes and who leads. The other nodes follow the leader's estimate,
+// even backwards.
 //
 // Three methods set the estimate:
 //
 //   - update takes the time of an applied entry or snapshot. Observers always call update. A member
-//     calls update until it has adopted the time of the current term's leader. An established
-//     leader does not call update, because its estimate would fall behind by the time that each
-//     commit takes.
+//     calls update until it has adopted the time of the current term's leader. A leader that has
+//     applied an entry of its own term does not call update, because its estimate would fall
+//     behind by the time that each commit takes.
 //   - limit only moves the estimate back. A member calls limit when a new leader sends writes,
 //     before the member has applied an entry of that leader's term. So by the time a member stores
 //     a leader's writes, the member's estimate is no longer ahead of that leader's. Messages
@@ -112,8 +113,9 @@ func (m *member) takeLeaderTime(msg *pb.Message) {
 		m.agreedTime.limit(agreed, m.clock())
 	}
 
-	// Shards copy Status.AgreedTime into their records. So if the estimate has stepped back,
-	// publish the status at once instead of at the next tick.
+	// Shards copy Status.AgreedTime into their records. If the estimate has stepped back, the
+	// published status still has the later time. So publish the status at once instead of at the
+	// next tick.
 	if isNew && m.agreedTime.now(m.clock()) < m.status.Load().AgreedTime {
 		m.publish()
 	}

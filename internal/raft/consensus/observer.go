@@ -34,7 +34,7 @@ type ObserverConfig struct {
 	// First is a member of the cluster. The observer gets its first list of voters from that
 	// member.
 	First link.Identity
-	// Seek connects to a random other node with the purpose link.Observe.
+	// Seek connects to a random other node. The connection has the purpose link.Observe.
 	Seek func(ctx context.Context) (net.Conn, link.Identity, error)
 }
 
@@ -186,8 +186,8 @@ func (o *observer) checkSaturation() {
 // would end the feed. The caller does not need to hold raftMu.
 func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUntil.Load() }
 
-// pingVoters pings each voter. It also sends a report if this observer has no leader, has overdue
-// writes, or has a scheduling delay.
+// pingVoters pings each voter. It also sends a links.Report if this observer has no leader, has a
+// write that has waited too long for its result, or has a scheduling delay.
 func (o *observer) pingVoters() {
 	own := o.condition()
 	r := links.Report{Linked: true, Gap: own.Has(condition.Overdue)}

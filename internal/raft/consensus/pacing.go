@@ -40,7 +40,7 @@ type pace struct {
 	// commit is the highest committed index that the learner can know from the appends sent so far.
 	// needs is the highest index that a caller on the learner waits for.
 	commit, needs uint64
-	heartbeat     uint64 // the tick of the last heartbeat plus 1; 0 before the first
+	heartbeat     uint64 // 1 + the tick of the last heartbeat; 0 before the first
 }
 
 // choosePaced decides which learners are paced.
@@ -64,7 +64,8 @@ func (l *leader) choosePaced() {
 	for _, p := range learners {
 		switch {
 		case spare >= spareLearners && p.feature >= state.ObserverFeature:
-			// Learners of a lower feature level announce no interests, so they are never paced.
+			// Learners of a lower feature level are never paced. They announce no interests, so the
+			// leader cannot tell which changes their callers wait for.
 			paced[p] = true
 		case p.Verdict >= verdict.Lags && !l.settling.isStopping(p.peer):
 			spare++
@@ -117,7 +118,7 @@ func (l *leader) hold(to *follower, app *pb.Message) {
 		held.Entries, held.Commit = append(held.Entries, app.GetEntries()...), app.Commit
 	} else {
 		l.sendHeld(to)
-		app.Entries = slices.Clip(app.Entries) // the array belongs to the log, so append must copy it
+		app.Entries = slices.Clip(app.Entries) // the log owns the array, so merging must copy it
 		p.held = app
 	}
 

@@ -13,7 +13,7 @@
 // session removes all of the session's slots.
 //
 // A slot's context ends before another slot can take its position (S11). The slot's context is a
-// child of the context of the session's lease, which ends before the cluster can end the session.
-// The slot's context also ends when the slot is revoked. A revoked slot stays in the queue until
-// its holder leaves (S13).
+// child of the context of a lease: the period in which this node can rely on its session. The lease
+// ends before the cluster can end the session. The slot's context also ends when the slot is
+// revoked. A revoked slot stays in the queue until its holder leaves (S13).
 package queue

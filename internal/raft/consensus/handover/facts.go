@@ -51,8 +51,8 @@ type Voter struct {
 	// Reach is the number of voters that this voter certainly reaches. It is 0 if this voter and
 	// the leader have different configurations.
 	Reach int
-	// Behind means that, at its last report, the voter still lacked entries that were committed
-	// before its previous report.
+	// Behind means that, at its last report (a links.Report, which voters send regularly), the voter
+	// still lacked entries that were committed before its previous report.
 	Behind bool
 	// ReportAge is the time since the voter's last report. Sync is how long the voter's latest
 	// fsyncs took.

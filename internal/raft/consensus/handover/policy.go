@@ -36,11 +36,11 @@ type comparison struct {
 // NewPolicy returns the policy of a new leader.
 func NewPolicy(budget *Budget) Policy { return Policy{budget: budget} }
 
-// Decide returns the move that is due, if there is one. The leader calls it on each tick, and after each
-// report.
+// Decide returns the move that is due, if there is one. The leader calls it on each tick, and
+// after each report from another node (links.Report).
 func (p *Policy) Decide(f *Facts, now time.Duration) (move Move, ok bool) {
-	// Do not interrupt a transfer that can still succeed. On slow disks, several reports arrive
-	// during one transfer.
+	// Do not interrupt a transfer that can still succeed. On slow disks, a transfer takes so long
+	// that several reports arrive in the meantime, and each report causes a call of Decide.
 	next := f.voter(p.successor)
 	moving := next != nil && !next.Blocked && f.Reach >= f.Majority
 
@@ -77,8 +77,8 @@ func (p *Policy) compare(f *Facts, reason Reason, former map[comparison]time.Dur
 	return better
 }
 
-// Request returns a move to the best voter in among, or to the best of all voters if among is
-// empty. It returns false if none of them can lead.
+// Request returns a move to the best of the voters with the given IDs, or to the best of all voters
+// if no IDs are given. It returns false if none of them can lead.
 func Request(f *Facts, among ...uint64) (move Move, ok bool) {
 	var able []candidate
 	for i := range f.Others {

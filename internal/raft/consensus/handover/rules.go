@@ -29,7 +29,8 @@ type rule struct {
 	account Account
 	// better reports whether a voter would lead better.
 	better func(f *Facts, v *Voter) bool
-	// wait returns how long the voter must have been better, in addition to the budget's delay.
+	// wait returns how long the voter must have been better before leadership moves. The Budget adds
+	// a delay that grows with the number of recent moves.
 	wait func(f *Facts, v *Voter) time.Duration
 }
 
@@ -46,7 +47,7 @@ var rules = [Requested]rule{
 		better:  func(f *Facts, v *Voter) bool { return f.Reach >= f.Majority && reachesMore(f, v) },
 		wait:    func(f *Facts, v *Voter) time.Duration { return outdated(f, v) + f.ProbeLead },
 	},
-	SlowDisk: { // avoids the election that a stalled leader would cause
+	SlowDisk: { // this move avoids the election that a stalled leader would cause
 		account: Speed,
 		better:  func(f *Facts, _ *Voter) bool { return f.Write >= timeouts.SlowWrite+late.RaftRound*f.Peak },
 		wait:    func(*Facts, *Voter) time.Duration { return 0 },

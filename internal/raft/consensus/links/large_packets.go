@@ -11,10 +11,11 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// On a path with a wrong MTU, the first large entry or proposal stalls the bulk connection. The
-// marks behind it, numbered frames that voters send regularly, then do not arrive. When the
-// receiver reports missing marks, the sender probes the path with large packets. If these packets
-// are lost too, the link counts as blocked until a probe succeeds.
+// The bulk connection between two members carries entries and proposals. Voters also regularly send
+// numbered frames on it, called marks. On a path with a wrong MTU, the first large entry or
+// proposal stalls that connection, and later marks do not arrive. When the receiver reports missing
+// marks, the sender probes the path with large packets. If these packets are lost too, the link
+// counts as blocked until a probe succeeds.
 //
 // While any link is blocked, all voters probe all their links. Otherwise a voter would look like a
 // better leader merely because its links have not carried large packets yet.
@@ -44,7 +45,8 @@ func (s *Monitor) probeAll() {
 }
 
 // retryBlocked probes the blocked links at once, because another link has been repaired. Otherwise
-// the first voter to notice the repair would look better than the leader.
+// the first voter to notice the repair would reach more voters than the leader does, and so would
+// look like a better leader.
 func (s *Monitor) retryBlocked() {
 	for _, id := range s.blockedVoters() {
 		s.beginProbe(s.host.Link(id))
@@ -90,12 +92,12 @@ func (s *Monitor) probed(p *Link, err error, lagging bool) {
 	case p.blocked && !was:
 		s.log.Warn("large packets do not arrive; check the MTU", "to", p.GetName(), "error", err)
 		s.probeAll()
-		s.sendReports() // so that the other voters probe before the leader compares their reach
+		s.sendReports() // makes the other voters probe before the leader compares Report.Reach
 	case !p.blocked && was:
 		s.log.Info("large packets arrive again", "to", p.GetName())
 		s.retryBlocked()
 		s.SendReport(p)
-	case err == nil && p.gaps > 1: // the path works, so the bulk connection itself is stuck
+	case err == nil && p.gaps > 1: // the path works but marks are missing, so the bulk connection is stuck
 		p.RenewBulk()
 	case unsure: // the member leaves this link out of its Reach until it gets a report without Unsure
 		s.SendReport(p)

@@ -94,7 +94,7 @@ type Monitor struct {
 	// skips long pauses of this process, so that a pause does not count as silence of other nodes.
 	// All times in this package use this clock, unless their comments say otherwise.
 	now        time.Duration
-	ticked     time.Duration // the last tick, by the replica's clock
+	ticked     time.Duration // the last tick, by the replica's clock, which skips no pauses
 	paused     time.Duration // when the last long pause was skipped
 	reported   time.Duration // when the last reports were sent
 	leaderSeen time.Duration // when this node last had a leader
@@ -149,8 +149,8 @@ type Link struct {
 	heard     time.Duration // when a message, a report or busyBytes of bulk data last arrived
 	bulkHeard time.Duration // when a mark or busyBytes of bulk data last arrived
 	flowed    time.Duration // when FlowingBytes last arrived; 0 if never
-	// bytes has the values of arrivals.bytes at the last three checks, newest first. lastMark is
-	// the value of arrivals.lastMark at the last check.
+	// bytes has the values of arrivals.bytes at the last three calls of lookAtArrivals, newest
+	// first. lastMark is the value of arrivals.lastMark at the last call.
 	bytes               [3]uint64
 	lastMark, marksSent uint64
 

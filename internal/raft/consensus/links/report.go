@@ -23,8 +23,9 @@ type Report struct {
 	// Linked means that the sender hears the receiver, and has seen no loss of large packets on the
 	// way to the receiver.
 	Linked bool
-	// Gap means that marks from the receiver have failed to reach the sender. If the sender has no
-	// vote, Gap means that the sender's writes are overdue.
+	// Gap means that marks (numbered frames on the bulk connection) from the receiver have failed to
+	// reach the sender. If the sender has no vote, Gap means that a write of the sender has had no
+	// result for too long (condition.Overdue).
 	Gap bool
 	// Flowing means that the sender has just received a lot of data from the receiver, which proves
 	// that large packets pass in that direction.
@@ -37,9 +38,9 @@ type Report struct {
 	// Overloaded means that the sender is the leader and still commits entries, but proposals wait
 	// a long time for their commit.
 	Overloaded bool
-	// MoveDebt is the time until the cluster has forgotten all moves of leadership in the account
-	// handover.Links, as far as the sender knows. This debt limits how often leadership moves
-	// because of broken links.
+	// MoveDebt limits how often leadership moves because of broken links. The cluster counts such
+	// moves (handover.Links), and forgets them over time. MoveDebt is the time until it has
+	// forgotten all of them, as far as the sender knows.
 	MoveDebt time.Duration
 	// Failed is the Raft ID of a member that has failed under this leader or an earlier leader, or
 	// 0. Record describes that member.
@@ -47,13 +48,14 @@ type Report struct {
 	Record planner.Record
 
 	Delays
-	// SpeedDebt is the debt of the account handover.Speed, for moves away from a slow disk or a
-	// busy program.
+	// SpeedDebt is like MoveDebt, but for moves away from a slow disk or a busy program
+	// (handover.Speed).
 	SpeedDebt time.Duration
 	// Sync is how long the sender's latest fsyncs took, or 0 if there were no recent fsyncs.
 	// Releases up to 0.7.0 do not send this field.
 	Sync time.Duration
-	// Second is the sender's session.Allowance.Second. Releases up to 0.7.0 do not send this field.
+	// Second is the second highest scheduling delay among the voters that determine the TTL of the
+	// sender's session (session.Allowance.Second). Releases up to 0.7.0 do not send this field.
 	Second time.Duration
 }
 

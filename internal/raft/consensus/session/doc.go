@@ -28,7 +28,7 @@
 // script testdata/ttl.txt of package consensus runs through these steps:
 //
 //  1. Each node measures its scheduling delay. It uses the highest delay that at least two recent
-//     probes have shown (late.Meter).
+//     measurements have shown (late.Meter).
 //  2. On each tick, a member also computes its slowness: the time of 12 round trips to a majority
 //     and 8 fsyncs (timeouts.Slowness). The member uses the lowest slowness of the last 3 s
 //     (timeouts.Floor). It reports its scheduling delay and its slowness to the other nodes
@@ -42,11 +42,11 @@
 //  4. Before each renewal, the node computes the TTL that it needs, by the formula below (ttlFor
 //     and renewIfDue).
 //  5. The node doubles the configured TTL until it reaches the needed TTL, up to Config.LongestTTL
-//     (fit).
+//     (the function fit).
 //  6. If the TTL must grow, the node proposes the longer TTL at once, and relies on it after the
 //     commit. When the node has not needed the longer TTL for 30 s, it renews with a shorter TTL.
 //     It proposes the shorter TTL only after all renewals with the longer TTL have expired
-//     (stretch).
+//     (the type stretch).
 //
 // The TTL that a node needs is the highest of:
 //
