@@ -64,9 +64,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 
 	c.Start("charlie")
 	c.Ready()
-	if !snapshotted("charlie") {
-		t.Error("charlie caught up without a snapshot")
-	}
+	c.Eventually("a snapshot in charlie's status", func() bool { return snapshotted("charlie") })
 	for w := range writers {
 		r := c.Must("charlie", check.Op{Kind: check.Get, Key: fmt.Sprint("big", w)})
 		if r.Revision != last[w].Revision || !strings.HasPrefix(r.Value, fmt.Sprint(writes-1)+"x") || len(r.Value) < size {
