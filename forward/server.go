@@ -54,9 +54,9 @@ func newServer(ctx context.Context, front *Handler, hold duty.Hold, handler http
 // servedKey marks the contexts of requests that have reached their handlers.
 type servedKey struct{}
 
-// serverContext combines two contexts for handlers. It ends when this node's duty, the leadership
-// of a group or the ownership of a shard, ends (duty.Hold.Context). It has the values of the
-// context that was passed to Serve.
+// serverContext combines two contexts for handlers. It ends with duty.Hold.Context, that is, when
+// this node stops leading the group or owning the shard. It has the values of the context that was
+// passed to Serve.
 type serverContext struct {
 	context.Context
 	values context.Context
@@ -119,8 +119,8 @@ func (s *server) remove(c *call) {
 	}
 }
 
-// run blocks until this node's duty (its leadership or its shard) moves or ends, and then until no
-// request runs.
+// run blocks until this node's duty (its leadership or its shard) moves or ends. It then waits
+// until all requests have ended.
 func (s *server) run() {
 	select {
 	case <-s.hold.Moving:

@@ -23,9 +23,10 @@
 //
 // # Losing a position
 //
-// A member belongs to its node's session. [Member.Context], and the context of a function that Lead
-// runs, end before another member can take the position: the node counts its session's TTL from the
-// moment at which it sent its last renewal, and the cluster waits longer than that.
+// A member belongs to its node's session. [Member.Context] ends before another member can take the
+// position. So does the context that Lead passes to its function. The reason is that the node
+// counts its session's TTL from the moment at which it sent its last renewal, and the cluster waits
+// longer than that.
 //
 // A process can be paused between checking its context and writing. Use kv.IfHeld with a member, or
 // with [Member.First], to make a write to kith's keys depend on the position. Pass [Member.Token]

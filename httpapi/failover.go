@@ -69,10 +69,10 @@ func commitError(writeWait time.Duration, diskFull bool) error {
 	return nil
 }
 
-// whileWritesCommit returns a context that ends if this agent cannot commit the write that adds the
-// slot named member to the queue of a lock or group. A request for a lock has no time limit, so the
-// request would otherwise wait for ever. If the client has no other agent, whileWritesCommit
-// returns ctx unchanged.
+// whileWritesCommit guards the write that adds a slot to the queue of a lock or group. The argument
+// member is the slot's name. The returned context ends if this agent cannot commit that write. A
+// request for a lock has no time limit, so the request would otherwise wait for ever. If the client
+// has no other agent, whileWritesCommit returns ctx unchanged.
 func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, member string) (context.Context, context.CancelFunc) {
 	if _, ok := leaderWithin(r); !ok {
 		return ctx, func() {}

@@ -17,8 +17,8 @@ import (
 // the node, and the list of that run has an entry for it, Join returns that list instead.
 //
 // Join sets c.Name, c.Cluster and c.Dir as it learns them. A node without a configured name keeps
-// the name in its state directory. Join blocks for busyTimeout at most, but a new node with
-// c.Expect waits as long as ctx allows.
+// the name that its state directory records. Join normally blocks for busyTimeout at most. If the
+// node is new and c.Expect is set, Join waits as long as ctx allows.
 func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run locate.Run) (*peers.Peers, error) {
 	name := cmp.Or(c.Name, c.Host.Name)
 	r := request{

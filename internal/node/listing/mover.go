@@ -58,12 +58,13 @@ func (m *Mover) PublishAddress(ctx context.Context, host string, own []netip.Add
 }
 
 // SettleAddress blocks until this node's entry in the cluster's list has an acceptable IP address,
-// or until ctx ends. An address is acceptable in three cases:
-//   - It is in the argument own, which lists this machine's addresses in the order to try them.
+// or until ctx ends. The argument own lists this machine's addresses, in the order in which to try
+// them. An address is acceptable in three cases:
+//   - It is one of this machine's addresses.
 //   - A member reaches the node there.
-//   - The function edited reports that a person has put the address into the list.
+//   - A person has put it into the list, as reported by edited(addr).
 //
-// SettleAddress calls the function moved when the node must advertise another address.
+// When the node must advertise another address, SettleAddress calls moved(addr).
 func (m *Mover) SettleAddress(ctx context.Context, own []netip.Addr, edited func(netip.Addr) bool, moved func(netip.Addr)) {
 	var listed, right netip.Addr // the entry's address, and the one that findAddress chose for the entry
 
@@ -135,8 +136,8 @@ func ipOf(p *peers.Peer) netip.Addr {
 	return ip.Unmap()
 }
 
-// confirmEntry reads the cluster's list with a linearizable read. It returns nil if the function
-// fits accepts this node's entry there.
+// confirmEntry reads the cluster's list with a linearizable read. It returns nil if fits(entry) is
+// true for this node's entry in that list.
 func (m *Mover) confirmEntry(ctx context.Context, fits func(*peers.Peer) bool) error {
 	ctx, cancel := m.node.Late.WithTimeout(ctx, JoinTimeout, late.Commit)
 	defer cancel()
@@ -151,8 +152,9 @@ func (m *Mover) confirmEntry(ctx context.Context, fits func(*peers.Peer) bool) e
 	return nil
 }
 
-// findAddress returns the IP address for this node's entry. The listed one stays while the machine
-// has it or a member reaches the node there, as behind NAT.
+// findAddress returns the IP address for this node's entry. It keeps the listed address if this
+// machine has that address. It also keeps it if a member reaches the node there, for example
+// through NAT.
 func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.Addr) (netip.Addr, error) {
 	if slices.Contains(own, listed) {
 		return listed, nil
@@ -201,10 +203,12 @@ func (m *Mover) isOnlyMember() bool {
 	return len(members) == 1 && members[0].Name == m.node.Name
 }
 
-// newcomerToAsk returns a call to a node that is not yet a member, so that the only member can ask
-// it to dial back. To dial back is to check that this node answers at a given address.
-// newcomerToAsk fails while Config.Join resolves to this node's listed address. That address then
-// stays in the entry, because it may be a floating address that works only later.
+// newcomerToAsk returns a call to a listed node that is not yet a member. It is used when this node
+// is the cluster's only member. The newcomer can then check whether this node answers at a given
+// address.
+//
+// newcomerToAsk fails as long as Config.Join resolves to this node's listed address. The entry then
+// keeps that address, because it may be a floating address that will start to work later.
 func (m *Mover) newcomerToAsk(ctx context.Context, listed netip.Addr) (link.Call, error) {
 	const advice = "if this node has left that address, correct Join or set Config.Advertise (--advertise)"
 

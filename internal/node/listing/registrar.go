@@ -21,7 +21,8 @@ type Registrar struct {
 	waiting placement.Waiting
 }
 
-// NewRegistrar returns a Registrar whose writes fail once the context running has ended.
+// NewRegistrar returns a Registrar for the node. Once the given context has ended, the Registrar's
+// writes fail.
 func NewRegistrar(running context.Context, node Node) *Registrar {
 	return &Registrar{node: node, batches: batcher{node: node, running: running}}
 }

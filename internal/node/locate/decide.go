@@ -31,9 +31,12 @@ type Question int
 
 // The questions.
 const (
-	Nothing   Question = iota
-	AskServer          // the caller asks the list server, and sets Facts.Served
-	AskMember          // the caller asks a member, and sets Facts.Joined; an observer's decision is already final
+	Nothing Question = iota
+	// AskServer tells the caller to ask the list server, and to set Facts.Served.
+	AskServer
+	// AskMember tells the caller to ask a member. A node that joins puts the answer in Facts.Joined.
+	// An observer does not, because the answer cannot change its decision.
+	AskMember
 )
 
 // Choice is a path, and the reason why it was chosen. If Path is empty, Reason says why there is
@@ -71,9 +74,9 @@ type Decision struct {
 	OtherKeys []Key
 	// Former is the last run of a node that joins. It is zero if there was none.
 	Former Run
-	// Restored are state directories in the default places that "kith restore" has written for this
-	// node's name, and that no node has used. They may belong to other services. Only [Resolve] sets
-	// this field, and only if the node has no last run.
+	// Restored lists unused state directories that "kith restore" has written for this node's name.
+	// Only the default places are searched. The directories may belong to other services. Only
+	// [Resolve] sets this field, and only if the node has no last run.
 	Restored []Run
 
 	// Cluster is the cluster's label: the configured one, or the label of the cluster that the node has

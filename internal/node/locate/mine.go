@@ -51,8 +51,10 @@ func (f Facts) contradicts(path string) bool {
 }
 
 // hasMoved reports whether the file at path has the run's peers list, but with new addresses for
-// all peers. Another cluster may have the same names and ports. So the run's entry must now have an
-// address of this machine, or the file must be the run's recorded copy.
+// all peers. Equal names and ports do not prove that, because another cluster may have them too. So
+// one of these must also be true:
+//   - In the file, the run's entry has an address of this machine.
+//   - The file is the run's recorded copy of the list.
 func (f Facts) hasMoved(r Run, path string) bool {
 	list := f.Files[path].List
 	if r.Base.Read == nil || !mayHaveMoved(list, r.Base.Read) {
@@ -92,8 +94,9 @@ func (f Facts) judge(path string, answer *peers.Peers) Verdict {
 	return Unknown
 }
 
-// sameCluster reports whether two nodes seem to belong to the same cluster: by its label if both have
-// one, else by the key or the peers file, else by the address. Earlier releases use the same rule.
+// sameCluster reports whether two nodes seem to belong to the same cluster. If both have a label,
+// the labels decide. Otherwise it compares their keys or their peers files, and as a last resort
+// their addresses. Earlier releases use the same rule.
 func sameCluster(a, b statedir.Node) bool {
 	switch {
 	case a.Cluster != "" && b.Cluster != "":
@@ -125,17 +128,19 @@ func (f Facts) hadPort(r Run, self statedir.Node) bool {
 	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.isInUse(r.Dir)
 }
 
-// continues reports whether this node is the one that a state directory records as its owner, the
-// argument former. The node must have the same address. It must also have the former key, or else
-// the same source of its list and no conflicting key.
+// continues reports whether this node is the owner that a state directory records. The argument
+// former describes that owner. The node must have the owner's address, and one of these must be
+// true:
+//   - The node has the owner's key.
+//   - Their lists come from the same source, and their keys do not conflict.
 func continues(former statedir.Node, d Decision) bool {
 	self := d.Owner
 	sameSource := agree(former.Peers, self.Peers) || agree(former.Server, self.Server)
 	return former.Address == self.Address && (hasFingerprint(d.Key.Key, former.Key) || sameSource && !conflict(former.Key, self.Key))
 }
 
-// isOtherCluster reports whether the run had another label than self, and also another key or a peers
-// file of its own.
+// isOtherCluster reports whether the run belongs to another cluster than this node (self). The
+// labels must differ. In addition, the run must have had another key, or a peers file of its own.
 func (r Run) isOtherCluster(self statedir.Node) bool {
 	if r.hasOtherFile(self) {
 		return r.Cluster != self.Cluster && !sameCluster(r.Node, self)
@@ -150,7 +155,8 @@ func (d Decision) replaces(r Run) bool {
 	return r.isOtherCluster(d.Owner) || isLoopback(d.Owner) && !r.FileGone && !continues(r.Node, d)
 }
 
-// hasOtherFile reports whether the run had another peers file than self, which still exists.
+// hasOtherFile reports whether the run had another peers file than this node (self), and the run's
+// file still exists.
 func (r Run) hasOtherFile(self statedir.Node) bool {
 	return conflict(r.Peers, self.Peers) && !r.FileGone
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// listedHubs is how many peers of the list, in the order of their PIDs, are hubs. It is the
-	// usual maximum of voters, so that a cluster of voters alone is a full mesh.
+	// listedHubs is the number of hubs in the peers list: they are the peers with the lowest PIDs. The
+	// number is the usual maximum of voters, so a cluster that has only voters is a full mesh.
 	listedHubs = 5
 	// runningHubs is the minimum number of running hubs. If fewer run, other nodes stand in for the
 	// missing ones. It is lower than listedHubs, so that restarting one hub does not make all nodes
