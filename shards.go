@@ -47,8 +47,8 @@ func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 // DrainShards moves the shards of all sets away from a node. The node gets no shards until
 // [Node.UndrainShards], even if it restarts. A shard stays on the node while all other workers are
 // full or failing. You can call DrainShards on any node, even if the drained node is unreachable.
-// The cluster forgets the drain when no peer, member or observer has had the drained node's name
-// for 45 minutes.
+// The cluster forgets the drain once the node has been gone for 45 minutes. Gone means that no
+// peer, member or observer has the node's name.
 //
 // DrainShards blocks until the cluster has recorded the drain, or until ctx or the node ends. It
 // does not wait for the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the

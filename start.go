@@ -40,22 +40,22 @@ import (
 //
 // In these cases Start waits longer:
 //   - With Config.Join, it waits until a member has added the node to the cluster's list. The limit
-//     is ten seconds, or a minute if DNS is slow or the members are busy. It grows further while
-//     the members' programs keep all processors busy.
+//     is ten seconds, or a minute if DNS is slow or the members are busy. The limit grows beyond
+//     that while the members' programs keep all processors busy.
 //   - An observer waits until its cluster exists, as long as ctx allows.
 //   - A new node with Config.Expect waits for a member or for the expected nodes, as long as ctx
 //     allows. If a member has answered, a node with Config.Expect takes up to five more seconds to
 //     catch up.
 //   - A cluster of one with a peers list and a state directory waits two seconds at its first
 //     start. In that time it listens for a cluster that it may have belonged to.
-//   - If the IP address or the control port in a member's entry has changed, and the machine still
-//     has the former address, Start asks other members to dial both. That takes up to three
+//   - A member's entry may list a new IP address or control port. If the machine still has the
+//     former address, Start asks other members to dial both addresses. That takes up to three
 //     seconds.
 //
-// In the last case, the node keeps advertising the former address while members reach only that
-// one, and [Node.Status] reports that. The node moves without a restart once the listed address
-// works. If the listed address is on loopback, the node listens on all addresses for this fallback,
-// but only if it has a key and no Config.Bind.
+// In the last case, the members may reach only the former address. The node then keeps advertising
+// it, and [Node.Status] reports that. Once the listed address works, the node moves to it without a
+// restart. If the listed address is on loopback, falling back to the former one requires listening
+// on all addresses. The node does that only if it has a key and no Config.Bind.
 //
 // If a member's peers file is invalid, is missing or belongs to another user, the member starts
 // with the list of its last run, and reports the file in [Status].PeersError.

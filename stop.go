@@ -13,11 +13,13 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// Leave still runs its steps after its context has ended, in overtime (see drain.Overtime). These
-// constants are the deadlines of the steps, counted from the end of that context. The head start is
-// step 3 in the comment of Leave, and the time that it uses extends finishOvertime and
-// workOvertime. The program's work has the earliest deadlines, so it cannot use up the time of the
-// steps that other nodes depend on. All steps end within three seconds.
+// Leave still runs its steps after its context has ended. That extra time is called overtime (see
+// drain.Overtime). These constants are the deadlines of the steps, counted from the end of the
+// context. The program's work has the earliest deadlines, so it cannot use up the time of the steps
+// that other nodes depend on. All steps end within three seconds.
+//
+// In step 3, Leave waits for handlers before it stops the functions of Group.Lead. That wait is
+// called the head start. drainWork adds its duration to finishOvertime and workOvertime.
 const (
 	headStartOvertime = 250 * time.Millisecond // the handlers' head start
 	finishOvertime    = time.Second            // services, shards, and work that still has its locks
@@ -30,10 +32,9 @@ const (
 )
 
 // These constants are the deadlines of the steps while the context of Leave has not ended. They
-// count from the end of the DrainTimeout. So if the handlers' head start or the holders' grace
-// (steps 3 and 4 of Leave) takes long, the later steps have less time. Withdrawing the services and
-// flushing the log add up to a second each. The total stays within the thirteen seconds that the
-// comment of Leave states.
+// count from the end of the DrainTimeout. So if step 3 or 4 of Leave takes long, the later steps
+// have less time. Withdrawing the services can take one more second, and so can flushing the log.
+// The total stays within the thirteen seconds that the comment of Leave states.
 const (
 	hopsLimit     = time.Second     // for the requests that package forward is relaying
 	handOverLimit = 7 * time.Second // the next step, leaving gossip, takes up to 2.5 s
@@ -44,8 +45,8 @@ const (
 )
 
 const (
-	// handlerPatience is how long after the DrainTimeout Leave waits for handlers that ignore their
-	// contexts. Then Leave returns, although they are still running.
+	// handlerPatience is how long Leave waits for handlers that ignore their contexts. It counts from
+	// the end of the DrainTimeout. Then Leave returns, although the handlers are still running.
 	handlerPatience = 10 * time.Second
 	// stopPoll is the interval at which a stop checks whether work has ended.
 	stopPoll = 2 * time.Millisecond
@@ -59,9 +60,9 @@ const (
 // [Node.Leave] for an orderly end.
 //
 // Close first closes the message port and ends the contexts of handlers, whose replies are lost. If
-// a handler is still running and the node holds a lock, owns a shard or leads a group, Close waits
-// for the handler for up to the session's grace, half a second by default. Then Close ends all
-// other contexts, stops Raft and closes the control port.
+// the node holds a lock, owns a shard or leads a group, Close waits briefly for the handlers to
+// return. The limit is the session's grace, half a second by default. Then Close ends all other
+// contexts, stops Raft and closes the control port.
 //
 // Finally, Close waits until all handlers have returned, unless Leave has already stopped waiting
 // for them. Handlers must therefore not call Close. It waits at most one second for the logger. A
@@ -90,10 +91,10 @@ func (n *Node) Close() error {
 //     shards and hands them over; see shard.Set.Run.
 //  2. New requests fail with transport.ErrUnreachable and the outcome [NotDone], so that callers
 //     ask another node. Running handlers and queued messages get Config.DrainTimeout to finish.
-//  3. Handlers may depend on the functions that Group.Lead runs, so the handlers get a head start:
-//     Leave waits until the handlers have finished, for at most two seconds or the DrainTimeout,
-//     whichever is less. Then the contexts of those functions end with [ErrSessionEnded], and the
-//     functions get a DrainTimeout of their own.
+//  3. Handlers may depend on the functions that Group.Lead runs, so Leave first waits for the
+//     handlers. This wait lasts at most two seconds or the DrainTimeout, whichever is less. Then
+//     the contexts of those functions end with [ErrSessionEnded], and the functions get a
+//     DrainTimeout of their own.
 //  4. When the handlers and functions have finished or run out of time, the contexts of locks and
 //     group members end with the same cause. Holders get the session's grace, half a second by
 //     default, to release their locks. For the functions of step 3, the grace is the last part of
@@ -120,11 +121,11 @@ func (n *Node) Close() error {
 // a crash too.
 //
 // If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds.
-// The head start is then limited to 250 ms, and the program's work to 1.5 s. If that cuts a step
-// short, Leave returns the cause of ctx.
+// The wait for handlers in step 3 is then limited to 250 ms, and the program's work to 1.5 s. If
+// that cuts a step short, Leave returns the cause of ctx.
 //
-// A handler that runs longer than the head start finds that the context of Lead has ended. So a
-// handler should write with its own context and kv.IfHeld(group.MemberOf(leading)), where leading
+// A handler may still be running when step 3 ends the context of Lead's function. So a handler
+// should write with its own context and the option kv.IfHeld(group.MemberOf(leadCtx)). Here leadCtx
 // is the context of Lead's function.
 //
 // Handlers must not call Leave. A function that Lead runs may call it, but must pass its own
@@ -135,9 +136,10 @@ func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 // list of the whole cluster. If two peers remain, only one of them is a voter. A retired node that
 // is started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
 //
-// A removed node cannot use the cluster. The handlers of the last messages may need it, so Retire
-// runs them in step 4 of Leave instead of step 6, except on an observer. After step 4, [Node.Send]
-// to this node waits, and fails with transport.ErrNoPeer once the entry is removed.
+// Leave handles messages from [Node.Send] as late as its step 6. Their handlers may need the
+// cluster, which a removed node cannot use. So Retire finishes those messages in step 4. After that
+// step, a Send to this node waits, and fails with transport.ErrNoPeer once the node's entry is
+// removed. An observer has no entry to remove, so it handles messages as it does in Leave.
 //
 // Retire blocks up to five seconds longer than Leave, and closes the node in any case. It returns
 // the errors of Leave. If the entry was not removed, Retire also returns the reason: an error of
@@ -207,8 +209,8 @@ func (n *Node) handOver(ctx context.Context, retires bool) error {
 	return nil
 }
 
-// awaitShutDown waits until a concurrent Close or Leave, which is already closing the node, has
-// finished. The session must not end before that, because handlers may still need it.
+// awaitShutDown waits until a concurrent Close or Leave has finished closing the node. The session
+// must not end before that, because handlers may still need it.
 func (n *Node) awaitShutDown(ctx context.Context) {
 	select {
 	case <-n.ctx.Done():
@@ -249,8 +251,8 @@ func (n *Node) drainShards(ctx context.Context) {
 // (S11).
 func (n *Node) sessionGrace() time.Duration { return min(maxSessionGrace, n.cfg.SessionTTL/8) }
 
-// logWork logs the holders and handlers that are still running, if there are any. The argument more
-// has further attributes for the record.
+// logWork logs the holders and handlers that are still running, if there are any. The variadic
+// arguments are further attributes for the log record.
 func (n *Node) logWork(level slog.Level, message string, holders queue.Holders, more ...any) {
 	var attrs []any
 	if names := holders.Working(); len(names) > 0 {
@@ -273,15 +275,15 @@ type ending struct {
 	closed    chan struct{} // closed when the function passed to ending.once has returned
 	closeErr  error
 
-	// program ends when the program's code has returned, or when Leave has stopped waiting for it.
+	// This context ends when the program's code has returned, or Leave has stopped waiting for it.
 	program     context.Context
 	stopWaiting context.CancelFunc
 	closeLog    sync.Once
 }
 
-// once runs shutDown on its first call. All calls block until that run has finished. The calls wait
-// on a channel, because the virtual time of tests (testing/synctest) stands still while a goroutine
-// waits for a sync.Once.
+// The method once runs shutDown() on the first call only. All calls block until that run has
+// finished. The calls wait on a channel, because the virtual time of tests (testing/synctest)
+// stands still while a goroutine waits for a sync.Once.
 func (e *ending) once(shutDown func()) {
 	first := false
 	e.closeOnce.Do(func() { first, e.closed = true, make(chan struct{}) })
@@ -340,9 +342,9 @@ func (n *Node) shutDown(cause error, grace time.Duration) {
 	})
 }
 
-// closeMessages closes the message port, and ends the contexts of handlers. It waits up to grace
-// for the handlers to return, but only while the node holds a lock or position that they may rely
-// on.
+// closeMessages closes the message port, and ends the contexts of handlers. The handlers may rely
+// on the node's locks and group positions. So while the node holds any, closeMessages waits for the
+// handlers to return. The argument grace limits that wait.
 func (n *Node) closeMessages(grace time.Duration) error {
 	var holding sync.WaitGroup
 	defer holding.Wait()

@@ -30,8 +30,8 @@ type workDrain struct {
 }
 
 // drainWork refuses new requests, and waits for handlers, functions and holders. ctx is the context
-// of Leave. If ctx has ended and the work does not finish in the overtime, drainWork returns the
-// cause of ctx.
+// of Leave. After ctx has ended, the work gets a little more time; see workOvertime. If that is not
+// enough, drainWork returns the cause of ctx.
 func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes bool) error {
 	defer n.queues.FinishStop()
 	if n.running.Err() != nil {
@@ -97,9 +97,8 @@ func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
 }
 
 // awaitWithLocks waits for the functions and handlers while their locks are still valid. The locks
-// end at the time due minus w.grace, and awaitWithLocks waits for the functions until that moment.
-// It waits for the handlers until the same moment, or until the handlers' own DrainTimeout has
-// passed if that is later.
+// end at due.Add(-w.grace), and so does the wait for the functions. The wait for the handlers ends
+// at that moment or at the end of their own DrainTimeout, whichever is later.
 func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	locksEnd := due.Add(-w.grace)
 	functions, cancel := w.until(ctx, locksEnd)

@@ -18,8 +18,9 @@ const (
 	// The limits of the pause after a shard has failed. The pause grows with each failure, and is
 	// reset once the shard's function has run for maxFailurePause.
 	minFailurePause, maxFailurePause = 100 * time.Millisecond, 30 * time.Second
-	// A failed trial of a quarantined shard counts as trialFailures failures. The resulting pause
-	// gives the planner time to end the trial.
+	// A shard in quarantine runs only in trials, which test whether it works again. If a trial fails,
+	// the shard's failure count rises to at least trialFailures. The resulting pause gives the
+	// planner time to end the trial.
 	trialFailures = 6
 
 	// slowDrain is how long a shard drains before the worker records that in the shard's slot. Most
@@ -236,9 +237,9 @@ func (m *localMember) stepAbsent(p *part, lock lockView) {
 	}
 }
 
-// isTrial reports whether the plan gives this shard to this worker for the trial that the worker
-// has asked for. The worker has already paused before the trial, so the shard's own pause does not
-// apply.
+// isTrial reports whether the plan gives this shard to this worker as a trial. A failing worker
+// asks for a trial to test whether it can run shards again. The worker has already paused before
+// the trial, so the shard's own pause does not apply.
 func (m *localMember) isTrial(p *part) bool {
 	entry := m.view.Plan().Worker(m.id)
 	return !p.refused && entry.Trial > 0 && entry.Trial == m.progress.verdict.Report.Trial && entry.Tries == p.index
@@ -309,8 +310,8 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 }
 
 // annotate writes the data of a shard's slot in the background, after the previous write has
-// finished. If the write fails, the former owner counts the shard's move as unfinished until the
-// move times out; see moves.check.
+// finished. The data tells the former owner that the shard's move is complete. If the write fails,
+// the former owner counts the move as unfinished until it times out; see moves.check.
 func (m *localMember) annotate(p *part, r record.Owner) {
 	slot, before := p.slot, p.annotating
 	p.annotating = m.background(func() {}, func() (*queue.Slot, error) {

@@ -49,9 +49,9 @@
 // # Publications
 //
 // [Messenger.Subscribe] takes a prefix of topics or, with [Exact], one topic. [Messenger.Publish]
-// sends to all subscribers that match, and stores nothing. Queues are limited, at the publisher for
-// each connection and at the subscriber for each subscription. Where a slow subscriber has lost
-// publications, it receives a [LagError] in their place, which says how many were lost. After a
+// sends to all subscribers that match, and stores nothing. The publisher has a limited queue for
+// each connection, and the subscriber has one for each subscription. So a slow subscriber can lose
+// publications. In their place it receives a [LagError], which says how many were lost. After a
 // broken connection, it receives a LagError without a count.
 //
 // # Streams
