@@ -126,12 +126,14 @@ type Config struct {
 	// feature level 2, if Name is in the list, or if Dir, BootstrapVoters, WritePeers or Standalone
 	// is set.
 	//
-	// An observer has the guarantees of a member while it reaches the leader, with two exceptions.
-	// An observer's crash is detected only if the leader and a majority of the voters have been
-	// able to reach its current address. And the cluster forgets an observer that has no session
-	// and is silent for 5 s. This removal needs a majority, and [Node.Members] shows it up to 30 s
-	// later. A write that is in progress on a forgotten observer has an unknown outcome, while
-	// calls of Lock.Acquire, Group.Join, Group.Lead and Set.Run try again.
+	// While an observer can reach the leader, it has the guarantees of a member, with two
+	// exceptions. First, its crash is detected only if the leader and a majority of the voters have
+	// been able to reach its current address. Second, the cluster forgets an observer that has no
+	// session and is silent for 5 s.
+	//
+	// The cluster needs a majority to forget an observer, and [Node.Members] shows the removal up
+	// to 30 s later. If a forgotten observer has a write in progress, the outcome of that write is
+	// unknown. The observer's calls of Lock.Acquire, Group.Join, Group.Lead and Set.Run try again.
 	Observer bool
 	// WritePeers makes the node write the cluster's list to its peers file whenever the list
 	// changes. JSON keys that kith does not know stay in the file, and edits of the file still
@@ -151,9 +153,9 @@ type Config struct {
 	ForgetAfter time.Duration
 
 	// Standalone lets a node without a peers list run alone, although it seems to belong to a
-	// cluster. By default, Start fails with [ErrNoPeers] for such a node. Without that check, if
-	// the peers file were missing on all replicas, each would form a cluster of one and become its
-	// leader. A node seems to belong to a cluster if:
+	// cluster. By default, Start fails with [ErrNoPeers] for such a node. That protects against a
+	// peers file that is missing on all replicas: each replica would otherwise form a cluster of
+	// one and become its leader. A node seems to belong to a cluster if:
 	//
 	//   - Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set;
 	//   - $PEERS_PATH or $KITH_KEY_FILE is set;
@@ -162,9 +164,9 @@ type Config struct {
 	//
 	// Standalone has no effect if there is a list. A file that appears later is ignored.
 	//
-	// To run a unit test without any cluster, point PeersPath at a file that does not exist and
-	// that the node has never used, and leave Name, PID and Dir unset. The node then also ignores
-	// $PEERS_SYNC_URL.
+	// To run a unit test without any cluster, point PeersPath at a file that does not exist. Choose
+	// a path that the node has never used, and leave Name, PID and Dir unset. The node then also
+	// ignores $PEERS_SYNC_URL.
 	Standalone bool
 	// StandaloneUntilListed is like Standalone, but the node keeps looking for a peers file, as it
 	// does with the zero Config. When a file appears that lists this node together with other
@@ -183,9 +185,9 @@ type Config struct {
 
 	// Dir is the state directory. Empty means <cluster>/<name> in the first directory of
 	// $STATE_DIRECTORY, else in /var/lib/kith for root, else in $XDG_STATE_HOME/kith or
-	// ~/.local/state/kith. If Dir is empty, a cluster of one keeps its state in memory. Such a node
-	// uses the default directory only if it had other peers in an earlier run, or if Join or
-	// NoBootstrap is set.
+	// ~/.local/state/kith. A cluster of one uses this default only if Join or NoBootstrap is set,
+	// or if the node had other peers in an earlier run. Otherwise, a cluster of one without Dir
+	// keeps its state in memory.
 	//
 	// The directory identifies the node, even if its name, PID or address changes. It is created
 	// with mode 0700, and belongs to one process at a time. Never copy it, share it or restore it
@@ -261,17 +263,17 @@ type Config struct {
 	// default SessionTTL one second, and suits clusters whose round trips and fsyncs take a few
 	// milliseconds. After a late heartbeat, a node uses the default timeout for 10 s.
 	//
-	// Set the same value on all nodes, observers too. Different values are safe, but a short
-	// session may end while voters with a longer timeout replace their leader, or when the
-	// session's node loses its link to the leader. That applies to sessions shorter than eight of
-	// the voters' timeouts. With a single voter, one fsync of 0.7 s can end all sessions of one
-	// second.
+	// Set the same value on all nodes, observers too. Different values are safe, but they put short
+	// sessions at risk. A session is short if its TTL is less than eight times the voters'
+	// ElectionTimeout. Such a session may end while the voters replace their leader, or when the
+	// session's node loses its link to the leader. With a single voter, one fsync of 0.7 s can end
+	// all sessions whose TTL is one second.
 	ElectionTimeout time.Duration
 	// SessionTTL is how long the cluster keeps this node's ephemeral keys, locks and group
 	// memberships after the node's last sign of life. The time starts again when the Raft leader
-	// changes. 0 means ten election timeouts, by default [DefaultSessionTTL], 5 s. Other values are
-	// at least one second and eight election timeouts (by default [MinSessionTTL], 4 s), and at
-	// most [MaxSessionTTL].
+	// changes. 0 means ten election timeouts, by default [DefaultSessionTTL], 5 s. The minimum is
+	// eight election timeouts (by default [MinSessionTTL], 4 s), but never less than one second.
+	// The maximum is [MaxSessionTTL].
 	SessionTTL time.Duration
 	// LongestSessionTTL limits how far this node stretches the TTL of its session. The node
 	// stretches the TTL while links or disks are slow, or while all processors are busy on this
@@ -281,10 +283,12 @@ type Config struct {
 	// 0 means [DefaultLongestSessionTTL], one minute, or no stretching if SessionTTL or ElectionTimeout
 	// is set. Other values are between the SessionTTL and [MaxSessionTTL].
 	//
-	// A node that lags behind keeps its locks. It loses them only if it learns of a grant or a
-	// revocation more than a TTL late, or if its writes do not reach the Raft leader. A new Raft
-	// leader renews no session until a majority has caught up. If catching up takes longer than the
-	// stretched TTL, raise both SessionTTL and LongestSessionTTL.
+	// A node that lags behind keeps its locks, with two exceptions. It loses them if it learns of a
+	// grant or a revocation more than a TTL late. It also loses them if its writes do not reach the
+	// Raft leader.
+	//
+	// A new Raft leader renews no session until a majority has caught up. If catching up takes
+	// longer than the stretched TTL, raise both SessionTTL and LongestSessionTTL.
 	LongestSessionTTL time.Duration
 	// NoCrashDetection turns crash detection off, so that the session of a crashed node lasts for
 	// its SessionTTL.
@@ -295,10 +299,10 @@ type Config struct {
 	// crashes behind a proxy or on Windows; see [ConsensusStatus].UndetectableCrashes.
 	//
 	// Set NoCrashDetection on all nodes if the network can send such a FIN on behalf of a live
-	// node, as a transparent proxy that keeps source ports does, or a firewall that forges FINs.
-	// Otherwise two nodes can hold a lock until the first holder's session ends. When the cluster
-	// reaches that holder again, the cluster turns crash detection off automatically; see
-	// [Node.TrustRefusals].
+	// node. Examples are a transparent proxy that keeps source ports, and a firewall that forges
+	// FINs. With crash detection on such a network, two nodes can hold a lock until the first
+	// holder's session ends. When the cluster reaches that holder again, the cluster turns crash
+	// detection off automatically; see [Node.TrustRefusals].
 	NoCrashDetection bool
 	// RefusalMeansCrash detects crashes without a FIN, as releases up to 0.7.0 did: it is enough that
 	// a connection ends and the next one is refused. That also works on Windows, and behind NAT that

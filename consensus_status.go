@@ -80,9 +80,9 @@ type ConsensusStatus struct {
 	// that is less than three seconds. The data that the node's local reads and watches return is
 	// at least that old.
 	Behind time.Duration `json:"behind_ns,omitzero"`
-	// WriteWait is how long writes through this node have waited without any being committed,
-	// although there is a leader. It stays 0 until they have waited five seconds, or longer if the
-	// values are large.
+	// WriteWait is how long writes through this node have been stuck: there is a leader, but none
+	// of them has been committed. It stays 0 for the first five seconds of the wait, or longer if
+	// the writes have large values.
 	WriteWait time.Duration `json:"write_wait_ns,omitzero"`
 	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
 	// than a majority can store them. This node is not at fault, so WriteWait stays 0.

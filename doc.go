@@ -62,7 +62,8 @@
 //
 // [Start] with the zero [Config] finds the peers file, finds this host in it, and contacts the
 // other peers. The file is $PEERS_PATH, or peers.json in one of the directories that package peers
-// lists. The last choice is /etc/peers.json, if it lists this node. Set PEERS_PATH in production.
+// lists. As a last resort, the node uses /etc/peers.json, if that file lists the node. Set
+// PEERS_PATH in production.
 //
 // Without a peers file the node is standalone: a cluster of one on loopback, in memory, which suits
 // development. If the configuration shows that the node belongs to a cluster, a missing file is

@@ -17,14 +17,15 @@ const (
 	guardResultAge = guardInterval - time.Second
 	// guardTimeout limits a check. It is long enough for a stale agent to reply with the reason.
 	guardTimeout = httpwire.StaleAfter + 500*time.Millisecond
-	// returnDelay applies after an outage, once another agent has recovered. It is how long
-	// requests wait for their own agent to recover too, before they move to the other agent.
+	// returnDelay is how long a request waits for its own agent to recover after an outage. The
+	// wait begins when another agent has recovered. If the request's agent is still stale after the
+	// wait, the request moves to the other agent.
 	returnDelay = 3 * time.Second
 )
 
-// outage tracks whether a long-lived request lacks an agent with current state, for
-// [Client.OnStale]. Only one goroutine uses an outage at a time. While the request has a guard,
-// only the guard's goroutine uses it.
+// outage tracks the periods in which no agent serves a long-lived request with up-to-date state. It
+// reports them to [Client.OnStale]. Only one goroutine uses an outage at a time. While the request
+// has a guard, only the guard's goroutine uses the outage.
 type outage struct {
 	notify func(error) // may be nil
 	active bool
@@ -32,8 +33,8 @@ type outage struct {
 
 func (c *Client) newOutage() *outage { return &outage{notify: c.onStale} }
 
-// set records why the request is not being served; stale is nil while it is being served. set calls
-// notify when an outage begins or ends.
+// set records whether the request is being served. The argument stale is nil if it is, and
+// otherwise says why it is not. When an outage begins or ends, set calls o.notify(stale).
 func (o *outage) set(stale error) {
 	if was := o.active; was != (stale != nil) {
 		if o.active = !was; o.notify != nil {
@@ -97,8 +98,8 @@ func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error
 	case <-time.After(pause):
 	}
 
-	// Keep listening for notices during the check. A stale agent needs as long to fail the check as
-	// to send its next notice, so the notice can arrive first.
+	// Keep listening for notices during the check. On a stale agent, the check takes about as long
+	// as the interval between two notices. So a notice can arrive before the check fails.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	checked := make(chan error, 1)
@@ -152,9 +153,8 @@ func (c *Client) checkCurrent(ctx context.Context, a *agent, maxAge time.Duratio
 	})
 }
 
-// shouldLeave reports whether a request should move away from its stale agent, which is the
-// argument from. The request should move if another agent is current and the stale agent does not
-// recover.
+// shouldLeave reports whether a request should move away from its stale agent. The request should
+// move if another agent is current and the stale agent does not recover.
 func (c *Client) shouldLeave(ctx context.Context, from *agent, o *outage) bool {
 	began := time.Now()
 	if !c.moveToCurrent(ctx, from) {
@@ -172,9 +172,9 @@ func (c *Client) shouldLeave(ctx context.Context, from *agent, o *outage) bool {
 // errFound ends the checks of other agents.
 var errFound = errors.New("an agent is current")
 
-// moveToCurrent looks for a current agent, and reports whether it has found one. It checks all
-// agents concurrently, except the agent in the argument from. Further requests go to the first
-// agent that passes the check.
+// moveToCurrent looks for a current agent to replace the given one, and reports whether it has
+// found one. It checks all other agents concurrently. Further requests go to the first agent that
+// passes the check.
 func (c *Client) moveToCurrent(ctx context.Context, from *agent) bool {
 	ctx, found := context.WithCancelCause(ctx)
 	defer found(nil)

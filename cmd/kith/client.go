@@ -107,8 +107,8 @@ func (a *app) agentAddress() (agentAddress, error) {
 	return found.throughSockets(filter(own, isPrimary))
 }
 
-// at completes the address for a node of this user. If the user has chosen a token, the command
-// connects over TCP, because the unix socket ignores tokens.
+// at fills in how to reach the given node, which is one of this user's nodes. If the user has
+// chosen a token, the command connects over TCP, because the unix socket ignores tokens.
 func (a agentAddress) at(node ownNode) (_ agentAddress, err error) {
 	a.own, a.dial = node, "unix:"+node.Socket
 	a.api = cmp.Or(node.URL, a.dial)
