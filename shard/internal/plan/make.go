@@ -7,7 +7,7 @@ import (
 )
 
 // makePlan returns a plan that starts from the current state of the locks. The caller sets
-// input.workers, input.verdict and input.spread. before is the previous plan, and may be nil.
+// input.workers, input.verdict and input.spread. The argument before is the previous plan, or nil.
 func makePlan(set string, c record.Content, input assigner, before *record.Plan) *record.Plan {
 	workers := input.workers
 	input.takers, input.tries = takers(set, workers), trials(before, workers)
@@ -106,8 +106,8 @@ func trials(p *record.Plan, workers []candidate) []int {
 	return tries
 }
 
-// firstWorker looks up the candidates in indexOf, and returns the first index that differs from
-// except. It returns the constant none if there is no such index.
+// firstWorker looks up the candidates in indexOf, and returns the first index that it finds. It
+// skips the index given in the argument except. It returns the constant none if it finds no other.
 func firstWorker(candidates []uint64, indexOf map[uint64]int, except int) int {
 	for _, id := range candidates {
 		if i, ok := indexOf[id]; ok && i != except {

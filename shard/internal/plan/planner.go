@@ -28,8 +28,8 @@ const (
 	// deathReview is how often the planner looks at the shards of workers that have died.
 	deathReview = 10 * time.Second
 
-	// manySets is how many sets the planner's node must run before small sets are spread over the
-	// workers, even at the cost of moves. A small set has fewer than two shards per worker.
+	// A set is small if it has fewer than two shards per worker. If the planner's node runs at
+	// least manySets sets, small sets are spread over the workers, even at the cost of moves.
 	manySets = 4
 )
 
@@ -124,7 +124,8 @@ func (p *Planner) reviewAt(v *View) time.Time {
 	return time.Time{}
 }
 
-// Make judges the shards, and returns the plan for a decision that is due. wake replaces d.Wake.
+// Make judges the shards, and returns the plan for a decision that is due. The returned time
+// replaces d.Wake.
 //
 // It returns the view's plan if a new plan would be the same, or if the input and the view have
 // different members. In the latter case, a plan stays due.

@@ -14,13 +14,13 @@ import (
 // workers of the current plan.
 type roster struct {
 	members []record.Member
-	all     []candidate // the field members, converted for an assigner
+	all     []candidate // the same workers, in the form that an assigner takes
 	kept    []candidate // the candidates that are also in the current plan
 	lost    bool        // the current plan has a worker that is not in members
 
 	// Each of these times is zero if the worker that it refers to does not exist.
 	joinsAt  time.Time // when a plan is due for the first new worker in members
-	admitsAt time.Time // when the next worker that is left out because its node flaps may be included
+	admitsAt time.Time // when the next worker on a flapping node has waited long enough to be included
 }
 
 func newRoster(v *View, f Facts, now time.Time) (r roster) {
@@ -83,7 +83,7 @@ func (r roster) waitsUntil(now time.Time) time.Time {
 }
 
 // shortage says why a starting set must wait for more workers, or returns "" if the set need not
-// wait. until is when the wait ends, or zero if it has no time limit.
+// wait. It also returns when the wait ends, or zero if the wait has no time limit.
 func (r roster) shortage(f Facts, now time.Time) (why string, until time.Time) {
 	wanted := 0
 	for _, w := range r.members {

@@ -73,8 +73,8 @@ func assignSuccessors(weights []int, c constraints, owners, current []int) []int
 	return s.successors
 }
 
-// planTakeover chooses the missing successors for the shards of the workers in gone, so that the
-// shards are balanced again when all these workers are lost.
+// planTakeover prepares for the loss of all the given workers. It chooses the missing successors
+// for their shards, so that the shards are balanced again after that loss.
 func (s *succession) planTakeover(gone ...int) (t takeover) {
 	// The shards of one owner are adjacent in t.shards, so shareOut gives them different successors
 	// in turn. That spreads the shards even if only that owner is lost, and not its whole zone.
@@ -106,8 +106,9 @@ func (s *succession) planTakeover(gone ...int) (t takeover) {
 		}
 	}
 
-	// First round up the shares for which that lets a shard keep its successor. Then round up the
-	// shares of the workers that are the successor of the fewest shards, relative to their weight.
+	// Choose the tied workers that get one more shard. Prefer a worker if the extra room lets it
+	// remain the successor of a shard. Then prefer the workers that are the successor of the fewest
+	// shards, relative to their weight.
 	left = min(left, len(tied))
 	sortFirst(tied, left, func(a, b int) int {
 		if keeps := oneIf(present[b] > room[b]) - oneIf(present[a] > room[a]); keeps != 0 {
@@ -133,9 +134,9 @@ func (s *succession) planTakeover(gone ...int) (t takeover) {
 	return t
 }
 
-// gainsWithout returns how many shards each worker gains when the workers in gone are lost. The
-// result left is the number of shards that remain after these gains. Each of them can go to any
-// worker in tied, but no worker may get more than one.
+// gainsWithout returns how many shards each worker gains when the given workers are lost. Some
+// shards may remain after these gains, and the third result is their number. The second result
+// lists the tied workers, each of which may get at most one of the remaining shards.
 func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 	others, lost := slices.Clone(s.weights), 0
 	for _, w := range gone {
@@ -150,9 +151,10 @@ func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 		gains[w] -= s.counts[w]
 	}
 
-	// First round up the shares for which that saves a move. Then prefer the workers whose gain is
-	// furthest below their proportional part of the lost shards. Do not decide by the remainders of
-	// the division, which would favor the same workers after every loss.
+	// Choose the workers whose shares are rounded up. Prefer a worker if rounding up saves a move.
+	// Then prefer the workers whose gain is furthest below their proportional part of the lost
+	// shards. Do not decide by the remainders of the division, which would favor the same workers
+	// after every loss.
 	claims, sum := make([]int, len(fractions)), sumOf(others)
 	for n, f := range fractions {
 		claims[n] = math.MaxInt
@@ -177,9 +179,10 @@ func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 	return gains, tied, left
 }
 
-// relieve changes the successor of one shard from the most used worker in t.ties to the least used
-// worker, if that spreads the successors more evenly; see compareUse. It reports whether it changed
-// a successor.
+// relieve spreads the successors more evenly among the workers in t.ties, and reports whether it
+// changed a successor. It picks one shard whose successor is the most used worker, and makes the
+// least used worker the successor instead. It does so only if the result is more even. See
+// compareUse for the meaning of "used".
 func (s *succession) relieve(t takeover) bool {
 	var from, to *tie
 	for n, c := range t.ties {

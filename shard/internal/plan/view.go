@@ -24,12 +24,12 @@ type View struct {
 	targets []string        // see ProbeTargets
 
 	plan   *record.Plan
-	shares map[uint64]int // the number of shards that plan gives each worker, by ID
+	shares map[uint64]int // the number of shards that v.plan gives each worker, by ID
 
 	drained     map[string]bool // by node
 	unreachable map[string]bool // by node
 	reported    map[string]bool // the unreachable nodes according to the latest reports
-	reportedAt  time.Time       // when reported last changed
+	reportedAt  time.Time       // when v.reported last changed
 
 	drainWaits bool // see Standing
 	isDrained  bool
@@ -110,12 +110,13 @@ func withStandings(v View) *View {
 	return &v
 }
 
-// Standing returns how the planner treats a worker: the first that applies of drained, unreachable,
-// failing, untried and good.
+// Standing returns how the planner treats a worker. The result is the first of these that applies:
+// Drained, Unreachable, Failing, Untried, Good.
 //
-// If a worker on a drained node has shards that run well, its drain is postponed while there are
-// undrained workers and none of them is good. Meanwhile the worker keeps its shards, lends them to
-// other workers for trials, and takes them back.
+// A drain is postponed as long as undrained workers exist and none of them is in good standing.
+// This affects only workers whose shards run well. Such a worker does not count as Drained yet, and
+// keeps its shards. It lends shards to other workers for trials, which test whether those workers
+// have recovered. Then it takes the shards back.
 func (v *View) Standing(w record.Member) record.Standing {
 	switch {
 	case v.drained[w.Node] && !(v.drainWaits && w.Serves && w.Compares && !w.Failing):
@@ -155,8 +156,9 @@ func (v *View) IsDrained() bool { return v.isDrained }
 // IsUnreachable reports whether the other workers cannot call this worker's node.
 func (v *View) IsUnreachable() bool { return v.unreachable[v.node] }
 
-// PendingReports reports whether the nodes that the members report as unreachable differ from the
-// nodes that the view treats as unreachable. since is when the reported nodes last changed.
+// PendingReports reports whether the members' latest reports of unreachable nodes have yet to take
+// effect. That is so if the reported nodes differ from those that the view treats as unreachable.
+// It also returns when the reported nodes last changed.
 func (v *View) PendingReports() (since time.Time, ok bool) {
 	return v.reportedAt, !maps.Equal(v.reported, v.unreachable)
 }

@@ -49,8 +49,9 @@ func (j *shardJudge) standsOut(index int) bool {
 }
 
 // controlRate returns the deaths per second of a worker without an accused shard. Workers die in
-// waves, so the result is the highest mean rate among the periods that end now and begin with a
-// death at or before the instant from.
+// waves, so it computes the mean rate over several periods, and returns the highest. Each period
+// begins with a death and ends now. The argument from is the latest time at which a period may
+// begin.
 //
 // controlRate adds one standard error to the rate, because the control group has few deaths. The
 // group is smallest when the accused shard was on many dying workers by chance, and a rate that is

@@ -157,7 +157,8 @@ func (j *shardJudge) separate(shards []int) {
 
 // forgetDeaths limits the deaths in the ledger. A death is open while it counts against a shard,
 // and closed afterwards. The latest MaxDeaths open deaths always stay. A closed death stays only
-// while it is among the latest MaxDeaths of all deaths, and a worker has died within Memory.
+// while it is among the latest MaxDeaths of all deaths. All closed deaths are dropped when no
+// worker has died for 15 minutes (the constant Memory).
 func (j *shardJudge) forgetDeaths() {
 	all, open := j.Ledger.Deaths, len(j.Ledger.OpenDeaths())
 	j.Ledger.Deaths = nil

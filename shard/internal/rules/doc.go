@@ -35,18 +35,22 @@
 // the fault counts as shared: there are no pauses and no trials, and the worker forgets its earlier
 // pauses and comparisons with other workers.
 //
-// The node of a failing worker becomes unready if the worker has had a pause, and a shard that
-// failed on it runs well on another worker. The node stays ready in three cases: the worker runs
-// another shard, the worker belongs to a client, or the worker has served before and more than half
-// of all workers are failing.
+// The node of a failing worker becomes unready when two things are true: the worker has had a
+// pause, and a shard that failed on it runs well on another worker. There are three exceptions, in
+// which the node stays ready:
+//
+//   - The worker runs another shard.
+//   - The worker belongs to a client.
+//   - The worker has served before, and more than half of all workers are failing.
 //
 // # Slow loads
 //
 // A load is slow after the LoadTimeout or, without one, after 20 s. The worker then compares itself
 // with each good worker on which the shard has not failed. Such a worker is faster if it has loaded
-// the same shard in a tenth of the time that this load has taken so far, and has no slow load
-// itself. A worker of release 0.5.0 reports only the duration of its slowest load. If that worker
-// serves, the comparison uses this duration, or 10 s if the duration is shorter.
+// the same shard in a tenth of the time that this load has taken so far. A worker that has a slow
+// load itself is never faster. A worker of release 0.5.0 reports only the duration of its slowest
+// load. If that worker serves, the comparison uses this duration, or 10 s if the duration is
+// shorter.
 //
 // The load is canceled if one of the compared workers has room for the shard, and either
 //
@@ -60,19 +64,19 @@
 //
 // # A shard whose owners die
 //
-// The loss of a worker counts as a death, unless the worker returns, or the set has three or more
-// workers and loses all of them at once. A death normally counts against all shards of the worker.
-// A shard then passes through three stages:
+// The loss of a worker counts as a death, unless the worker returns. If a set has three or more
+// workers and loses all of them at once, these losses do not count either. A death normally counts
+// against all shards of the worker. A shard then passes through three stages:
 //
 //  1. It is a suspect after three deaths on at least two nodes, or after five deaths on one node.
 //     The planner divides the dead worker's suspects evenly among the workers, into at least two
 //     groups. The next worker that dies then has fewer suspects, which narrows the search.
-//  2. It is accused after two deaths in which it was the worker's only suspect, both before and
-//     after counting that death.
+//  2. It is accused after two deaths in which it was the worker's only suspect. A death qualifies
+//     only if it turns none of the worker's other shards into a suspect.
 //  3. It is quarantined at such a death if chance is an unlikely explanation. The planner measures
-//     how often workers die without an accused shard. Chance is unlikely if no such worker has
-//     died, or if the probability of this shard's deaths at that rate is at most 1 in 100,000. The
-//     deaths of a quarantined shard no longer count against other shards.
+//     the death rate of workers that have no accused shard. Chance is unlikely if no such worker
+//     has died. It is also unlikely if, at that rate, the probability of this shard's deaths is at
+//     most 1 in 100,000. The deaths of a quarantined shard no longer count against other shards.
 //
 // If a worker dies while it has a suspect, the death counts only against those of the worker's
 // shards that already have a death or are quarantined. If the worker's only suspect is a
@@ -83,15 +87,15 @@
 // single node. After only one death, the shard needs the maximum.
 //
 // A shard that is returning errors cannot run that long. If other shards return errors too, the
-// shard is cleared at once. Otherwise it is cleared when the time that it would have to run, and at
-// least 30 s, has passed since its last death.
+// shard is cleared at once. Otherwise it is cleared after a wait that begins at its last death. The
+// wait is as long as the shard would have to run, and at least 30 s.
 //
 // # A shard that returns errors
 //
 // Errors count against a shard only while there is a healthy shard to compare it with. The healthy
-// shard must have run for 2 s without a failure. It must also have started recently: no earlier
-// than 2 s before the failing shard's first error. A healthy shard that started earlier is enough,
-// unless another shard has begun to fail within 10 minutes of the failing shard.
+// shard must have run for 2 s without a failure. When it started matters only if a second shard has
+// begun to fail within 10 minutes of the failing shard. In that case, the healthy shard must have
+// started no earlier than 2 s before the failing shard's first error.
 //
 // No error counts while more than half of the shards fail, or while 32 shards fail. An error on a
 // failing worker counts only if that worker has served before, and no good worker has room.

@@ -28,8 +28,8 @@ func DescribeFailure(index int, err error) string {
 	return FailurePrefix(index) + strings.ToValidUTF8(text, "")
 }
 
-// NotLoaded returns an error that wraps [ErrLoadTimeout], for a load that has not finished after
-// elapsed.
+// NotLoaded returns an error that wraps [ErrLoadTimeout], for a load that has not finished within
+// the given time.
 func NotLoaded(elapsed time.Duration) error {
 	return fmt.Errorf("%w: its function has not called Handle or Draining within %v", ErrLoadTimeout, elapsed.Round(time.Millisecond))
 }

@@ -18,9 +18,9 @@ const (
 	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
 
 	// A shard is cleared when it has run twice as long as it took to fail, and at least
-	// minClearing. A suspect may have to wait without an owner while other suspects run, but only
-	// if it needs at most maxTurn of running to be cleared. A trial also delays the next trial by
-	// at most maxTurn.
+	// minClearing. Suspects may have to take turns: one waits without an owner while others run. A
+	// suspect waits only if a run of at most maxTurn would clear it. maxTurn is also the longest
+	// time that a trial delays the next trial.
 	minClearing, maxTurn = 5 * time.Second, time.Minute
 
 	// failingTime is how long a shard must keep failing, after another shard has started well,
@@ -119,9 +119,9 @@ func (j *shardJudge) countErrors() {
 	}
 }
 
-// compare sets Trouble.Compared for each shard that fails while other shards start well. If no
-// shard has started since the failures began, it is enough that another shard runs well, and that
-// no second shard has begun to fail at about the same time.
+// compare sets Trouble.Compared for each failing shard that has a healthy shard to compare with.
+// Any healthy shard will do if no second shard has begun to fail at about the same time. Otherwise,
+// a healthy shard must have started since the failures began; see othersStart.
 func (j *shardJudge) compare() {
 	for index, s := range j.Shards {
 		if s.Since > j.started && j.hasRun(index, startSlack) && !j.failed.Has(index) && j.Ledger.Find(index) == nil {

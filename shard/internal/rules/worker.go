@@ -22,17 +22,18 @@ const (
 	// maxHold is the longest time that calls wait for a shard on a failing worker to run well.
 	maxHold = 2 * time.Second
 
-	// The limits of the pause before a failing worker is tried again. Calls wait while the shard of
-	// a trial loads, so trials with long loads must be rare. A pause therefore also lasts at least
-	// pausePerLoad times as long as the failed load took, up to maxLoadPause.
+	// The limits of the pause before a failing worker gets a trial. During a trial, calls to the
+	// shard wait until it has loaded, so trials with long loads must be rare. A pause therefore
+	// also lasts at least pausePerLoad times as long as the failed load took, up to maxLoadPause.
 	minTrialPause, maxTrialPause = 250 * time.Millisecond, time.Minute
 	pausePerLoad, maxLoadPause   = 10, time.Hour
 
 	// How long a shard avoids a worker on which it has failed.
 	minAvoidance, MaxAvoidance = 10 * time.Second, 2 * time.Minute
 
-	// Without a LoadTimeout, a load is reported after SlowLoad. It is canceled when it has taken
-	// the time hungLoad, if another worker has loaded the shard fasterFactor times as fast.
+	// Without a LoadTimeout, a load is reported as slow after SlowLoad, and may be canceled after
+	// hungLoad. It is canceled only if another worker has loaded the shard fasterFactor times as
+	// fast.
 	SlowLoad, hungLoad, fasterFactor = 20 * time.Second, 10 * time.Minute, 10
 
 	// Memory is how long a failure or a death is remembered.
@@ -130,9 +131,9 @@ func (f Facts) mostFail() bool {
 // AwaitsComparison reports whether Facts.RunsElsewhere can change the verdict.
 func (h *History) AwaitsComparison() bool { return h.failing && h.pauses > 0 && !h.outdone }
 
-// Comparison returns the shards whose success on another worker would show that the fault is this
-// worker's. lasted is how long such a shard must have run on the other worker to count as a
-// success.
+// Comparison returns shards that can show whether this worker is at fault. It is at fault if one of
+// them succeeds on another worker. The second result is how long the shard must have run there to
+// count as a success.
 func (h *History) Comparison() (shards []int, lasted time.Duration) {
 	for index, struck := range h.strikes {
 		if struck.After(h.onset) {
@@ -255,8 +256,8 @@ func (h *History) Proof() time.Duration { return min(max(2*h.longest, minProof),
 // Calls should then wait until the shard runs well or fails, so that they do not fail with it.
 func (h *History) FailsAtOnce() bool { return h.failing && h.last.Served > 0 && h.Proof() <= maxHold }
 
-// report returns the report for the other workers. changes is when the report changes even without
-// new facts, or zero for never.
+// report returns the report for the other workers. It also returns when the report will change even
+// without new facts, or zero for never.
 func (h *History) report(f Facts) (r record.FailureReport, changes time.Time) {
 	pending := func(t time.Time) bool {
 		if f.Now.Before(t) && (changes.IsZero() || t.Before(changes)) {
