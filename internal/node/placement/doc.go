@@ -13,14 +13,19 @@
 //   - A clone is a process that asks for an entry whose node still runs at the listed address. If
 //     the asking process itself answers there, it is not a clone.
 //
-// A node asks for its current host. It asks for the port that it states, else for the port of its
-// entry, else for the port of the member that it asks.
+// A node asks for an address on its current host. If the node states a port, it asks for that port.
+// Otherwise it asks for the port of its entry. If it has no entry either, it asks for the same port
+// that the answering member uses.
 //
-// A node's port is open if the member may choose it. That requires that the node states no port, is
-// not running yet, and is new or listed at a placeholder. For an open port, the member skips the
-// ports of other entries on that host. It does not skip them if the request has KeepPort and the
-// host is not loopback. Such a request needs the member's own port, because the addresses in the
-// node's Config.Join lead only to that port.
+// A node's port is open if the member may choose it. That is the case if all of these hold:
+//
+//   - The node states no port.
+//   - The node is not running yet.
+//   - The node is new, or is listed at a placeholder.
+//
+// When the member chooses an open port, it normally skips the ports of other entries on that host.
+// The exception is a request with KeepPort for a host that is not loopback. Such a request needs
+// the member's own port, because the addresses in the node's Config.Join lead only to that port.
 //
 // # Verdicts
 //
@@ -31,14 +36,15 @@
 //  2. Clone, if a probe finds another process at the node's own entry. The node is refused.
 //  3. List, if there is no occupant. The node gets the address.
 //  4. Refuse, if the node is new and the request does not have KeepPort.
-//  5. If a probe finds that the occupant runs: NextPort if the port is open, and otherwise Refuse.
-//     With NextPort, the node gets the next free port.
-//  6. Vacate, if the port is open, the occupant is a member, and no file, server or program states
-//     the list's addresses. The node gets the address, and the occupant gets a placeholder.
-//     Otherwise NextPort, if the port is open. In both cases the reply advises the operator how to
-//     remove the occupant.
-//  7. Swap, if the node is listed and keeps its name, and waiting requests free the address. All
-//     these nodes get their addresses in one edit.
+//  5. NextPort or Refuse, if a probe finds that the occupant runs. An open port gives NextPort: the
+//     node gets the next free port. Any other port gives Refuse.
+//  6. Vacate or NextPort, if the port is open. Vacate requires that the occupant is a member, and
+//     that the list's addresses are not set by a file, server or program. With Vacate, the node
+//     gets the address, and the occupant gets a placeholder. With either verdict, the reply tells
+//     the operator how to remove the occupant.
+//  7. Swap, if the address becomes free when other nodes get the addresses that they are waiting
+//     for. All these nodes get their addresses in one edit. The asking node must be listed, and
+//     must keep its name.
 //  8. Wait, in all other cases. The node is told to ask again.
 //
 // # Swaps
@@ -54,19 +60,24 @@
 //
 // # Clones with state
 //
-// One kind of clone gets no error: a clone that starts from the state of an earlier run (HasRun),
-// keeps its name, and asks for a free address. After an error it would start with its last list,
-// and other nodes could mistake it for a restart of the original. So the member sends it a list
-// with the clone's own address, without committing that list. Gossip then refuses the clone at that
-// address. A clone that is already running gets the error.
+// A clone normally gets an error. The exception is a clone that is starting from the state of an
+// earlier run (HasRun), keeps its name, and asks for a free address. After an error, such a clone
+// would start anyway, with its last list. Other nodes could then mistake it for a restart of the
+// original. So the member sends it a list with the clone's own address, without committing that
+// list. Gossip then refuses the clone at that address. The exception does not apply to a clone that
+// is already running.
 //
 // # Concurrent edits
 //
-// The list can change between the verdict and the edit. If the address is free by then, the node
-// gets it. If another entry has taken it after the verdict List, a new node without KeepPort gets
-// the next port, or is refused if it has stated its port. Other nodes are told to ask again. Only
-// an occupant that was probed gets a placeholder, and a swap leaves out nodes that were removed in
-// the meantime.
+// The list can change between the verdict and the edit:
+//
+//   - If the address is free by then, the node gets it.
+//   - After the verdict List, another entry may have taken the address. A new node without KeepPort
+//     then gets the next port, or is refused if it has stated its port. Any other node is told to
+//     ask again.
+//   - After Vacate, the address may have a different occupant. That occupant was not probed, so it
+//     does not get a placeholder.
+//   - A swap leaves out nodes that were removed in the meantime.
 //
 // The scripts in testdata are the specification. Nothing here blocks, reads a clock, or is safe for
 // concurrent use.

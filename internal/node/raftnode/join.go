@@ -41,8 +41,9 @@ func (n *Node) answerJoin(ctx context.Context, hello link.Hello, conn net.Conn, 
 }
 
 // discoveryReport returns this node's peers list for nodes that are still in discovery
-// (Config.Expect), so that they can start with the same list. This node may by now have read the
-// list from a file that it wrote itself. The report is zero once this node knows of a cluster.
+// (Config.Expect), so that they can start with the same list. It does so even if this node has read
+// the list back from a file that it wrote earlier. The report is zero once this node knows of a
+// cluster.
 func (n *Node) discoveryReport() discovery.Report {
 	phase := n.bootstrap.State().Phase
 	if !n.cfg.Expected || n.cfg.Join || n.cfg.NoBootstrap || phase != bootstrap.Waiting && phase != bootstrap.Promised {
@@ -90,9 +91,10 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, 
 	})
 }
 
-// template returns the entry from which a joining node gets its default ports and, if it is on the
-// same machine, its address. That is this node's own entry, or nil if this node was removed. An
-// observer's ports are arbitrary, so an observer uses the ports of the first peer instead.
+// template returns this node's own entry, or nil if this node was removed. A joining node gets its
+// default ports from that entry. If it runs on the same machine, it also gets its address from
+// there. An observer's ports are arbitrary, so on an observer the entry has the ports of the first
+// peer.
 func (n *Node) template() *peers.Peer {
 	list := n.cfg.Peers()
 	if !n.cfg.Observer {
@@ -129,9 +131,10 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 	return peerlist.JoinReply{Peers: list}
 }
 
-// enlist asks a member to add this node to the agreed list. It does so in two cases: an edit has
-// put the node's entry back into the node's own peers file, or the node has Config.Join and was not
-// removed during this run.
+// enlist asks a member to add this node to the agreed list. It does so in two cases:
+//
+//   - An edit has put the node's entry back into the node's own peers file.
+//   - The node has Config.Join, and was not removed during this run.
 func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, err error) {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, listing.JoinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()

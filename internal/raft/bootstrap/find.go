@@ -107,8 +107,9 @@ func (f finding) join(c *claim) finding {
 	return f
 }
 
-// bestAnswered returns the clusters with the most trusted answers. It prefers members that have
-// answered at an address from the peers list, then at an address from Join, then at any other.
+// bestAnswered returns the clusters whose members have answered at the most trusted kind of
+// address. Addresses from the peers list are trusted most, then addresses from Join, then all
+// others.
 func bestAnswered(claims []*claim) []*claim {
 	for _, worst := range []Source{Listed, Named, Caller} {
 		best := slices.DeleteFunc(slices.Clone(claims), func(c *claim) bool { return len(c.members) == 0 || c.source() > worst })
@@ -196,8 +197,8 @@ func (r round) failures() map[string]error {
 }
 
 // objections returns the nodes that this node must wait for before it helps to form a cluster, even
-// though no member of a cluster has answered. unanswered are the clusters whose nodes have dialled
-// this node, but have not answered its questions.
+// though no member of a cluster has answered. The argument unanswered lists the clusters whose
+// nodes have dialled this node, but have not answered its questions.
 func (r round) objections(unanswered []*claim) (all []Wait) {
 	if r.evidence.listening(r.now) {
 		all = append(all, Wait{r.id.Name, listening})
@@ -215,13 +216,15 @@ func (r round) objections(unanswered []*claim) (all []Wait) {
 	return r.lastObjections()
 }
 
-// lastObjections is the last check before this node creates the record of a new cluster, after it
-// has asked all listed peers. It returns the nodes to wait for:
+// lastObjections is the last check before this node creates the record of a new cluster. It runs
+// after this node has asked all listed peers. It returns the nodes to wait for: those that run
+// release 0.2.0, or know of a cluster.
 //
-//   - nodes that run release 0.2.0, or know of a cluster;
-//   - if this node is the only voter, also peers that are silent, and peers in whose lists this
-//     node's name leads to another node. A silent peer, or that other node, might be the voter of
-//     an existing cluster by now.
+// If this node is the only voter, it also waits for these peers:
+//
+//   - A peer that is silent. That peer might be the voter of an existing cluster by now.
+//   - A peer whose list leads to another node with this node's name. That other node might be such
+//     a voter too.
 func (r round) lastObjections() (all []Wait) {
 	errs := r.failures()
 	for _, name := range slices.Sorted(maps.Keys(errs)) {

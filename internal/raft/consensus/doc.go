@@ -137,8 +137,8 @@
 //     with little bandwidth, the node's session can end meanwhile. A leader with such links is not
 //     replaced while its entries keep arriving at the followers.
 //   - After two recent moves of leadership, further moves wait; see package handover.
-//   - If a node's writes do not reach the leader, the node's locks pass to other nodes one second
-//     later for each 64 KiB in its largest batch.
+//   - If a node's writes do not reach the leader, its locks pass to other nodes after an extra
+//     delay. That delay is one second for each 64 KiB in the node's largest batch.
 //
 // That document also promises that kith doctor names the node at fault. But the doctor cannot
 // distinguish a blocked port from a very busy node, and it misses a blocked logger while there is
@@ -147,8 +147,8 @@
 // Finally, the document promises that a node without a fault keeps its session, locks, slots and
 // shards, and that leadership settles. The exceptions are:
 //
-//   - A node that is slow or catching up can lose its session if the grant or revocation of one of
-//     its locks is among the entries that it has not applied.
+//   - A node that is slow or catching up has entries that it has not applied yet. It can lose its
+//     session if one of those entries grants or revokes one of its locks.
 //   - Replacing a leader can take longer than the TTL of a session that has not been stretched.
 //     Slow disks cause sessions to stretch only after the cluster has had writes.
 //   - While a move of leadership waits, a follower without a working link to the leader can lose

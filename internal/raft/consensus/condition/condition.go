@@ -18,12 +18,13 @@
 // In a busy program, the limits grow with the scheduling delay, which is the time that goroutines
 // wait for a processor (S22). The limits of Hung and Stalled grow by three times this node's own
 // delay. Behind, Unfed and Overdue depend on the cluster, so their limits grow by eight times the
-// delay of this node or the voters. A distant voter becomes Unfed up to 6 s later, because it takes
-// longer to replace a leader over slow links.
+// delay of this node or the voters. On a distant voter, the limit of Unfed is up to 6 s longer,
+// because replacing a leader takes longer over slow links.
 //
-// An overload is not a symptom. A node reports an overload if the results of its writes arrive, but
-// its queue has not been empty for 3 s plus eight times the scheduling delay. A leader also reports
-// an overload if it commits entries while its oldest proposal has waited that long.
+// An overload is not a symptom. Its limit is 3 s plus eight times the scheduling delay. A node
+// reports an overload if its writes get results, but its queue has not been empty for that long. A
+// leader also reports an overload if it still commits entries, but its oldest proposal has waited
+// that long.
 //
 // A node can detect all symptoms without an answer from another node, and even if its Raft loop
 // hangs. The leader's view of other members is in package verdict, which uses different terms.

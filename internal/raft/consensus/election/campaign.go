@@ -22,8 +22,8 @@ const (
 type Campaign struct {
 	term     uint64 // the term whose leader is missing
 	attempts int
-	// outranked means that this node has met a better rival since it last asked for votes or
-	// pre-votes.
+	// outranked means that this node has met a better rival (see Meet) since it last asked for
+	// votes or pre-votes.
 	outranked bool
 }
 
@@ -75,8 +75,8 @@ func (c *Campaign) Meet(self, rival Candidate) {
 }
 
 // Split is called after Meet if both candidates have voted for themselves. The better candidate
-// campaigns again. It first waits for as long as either candidate could still win the current
-// election, because an earlier campaign would depose the winner.
+// campaigns again, but only when neither candidate can win the current election any more. An
+// earlier campaign would depose the winner.
 func (c *Campaign) Split(s Standing) Plan {
 	if c.outranked {
 		return Plan{Wait: Never}

@@ -17,9 +17,9 @@
 //
 //   - A follower campaigns when it has not heard from the leader for a random time between T and
 //     2T, where T is the timeout plus three times the delay.
-//   - If sessions have short TTLs, the follower waits at most a third of the shortest TTL, unless
-//     the voters that an election needs are too slow for so short a wait. When the shortest TTL
-//     grows, followers use the new TTL 3 s after the change is committed. By then the session's
+//   - If sessions have short TTLs, the follower waits at most a third of the shortest TTL. It waits
+//     longer only if an election needs voters that are too slow for that limit. When the shortest
+//     TTL grows, followers use the new TTL 3 s after the change is committed. By then the session's
 //     holder has renewed with the new TTL.
 //   - A member without a leader waits like a follower, but the wait grows before each new campaign.
 //   - If the network loses a member's large packets, and another voter reaches a majority, the
@@ -31,9 +31,9 @@
 //     times. If other voters can still decide the election, the candidate waits at least three
 //     times the delay.
 //
-// These waits ignore a busy leader's delay if the other voters can form a majority without the
-// leader, and if the delay plus the fsync time of that majority is at most a quarter of the
-// leader's delay.
+// These waits ignore a busy leader's delay if the other voters can form a fast majority without the
+// leader. A majority is fast if its delay plus its fsync time is at most a quarter of the leader's
+// delay.
 //
 // # Simultaneous campaigns
 //

@@ -9,10 +9,10 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Patience keeps a leader in its term while a majority that does not answer might just be busy
-// (S22). Raft steps down after an election timeout without answers. But voters whose program has
-// just become busy cannot report their scheduling delay in time, and an election among these voters
-// would take so long that all sessions end.
+// Patience keeps a leader in its term when a majority does not answer, in case those voters are
+// just busy (S22). Raft steps down after an election timeout without answers. But voters whose
+// program has just become busy cannot report their scheduling delay in time. An election among
+// these voters would take so long that all sessions end.
 //
 // So the leader first falls silent: raft gets no ticks, and therefore neither sends heartbeats nor
 // steps down. To the other nodes, the leader seems to have stepped down, so voters that are not
@@ -30,8 +30,8 @@ type Patience struct {
 // Quorum is what a leader knows about its voters.
 type Quorum struct {
 	Voters
-	// Connected says that a majority of the voters are connected, each without an interruption
-	// since its last answer.
+	// Connected says that a majority of the voters are connected. A voter counts only if its
+	// connection has not been interrupted since its last answer.
 	Connected bool
 	// Hop is the scheduling delay between the leader and the voters.
 	Hop time.Duration

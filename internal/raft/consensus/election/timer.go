@@ -60,8 +60,8 @@ type Facts struct {
 // steps down. If answers always took longer than the timeout, every leader would be deposed. So the
 // timer ticks less often while a majority is slow.
 type Timer struct {
-	// own is this node's configured election timeout. leaders is the timeout that the leader has
-	// announced in the term leadersTerm.
+	// The field own is this node's configured election timeout. The field leaders is the leader's
+	// timeout, which it has announced in the term leadersTerm.
 	own, leaders time.Duration
 	leadersTerm  uint64
 	// patientUntil is the time until which the default timeout replaces a shorter one.
@@ -72,8 +72,8 @@ type Timer struct {
 	// redials means that a connection was lost, and no heartbeat has been measured after that loss.
 	// The next heartbeat takes up to three round trips longer.
 	redials bool
-	// since is the later of two times: when the leader was lost, and when a member last
-	// reconnected.
+	// The field since is when the leader was lost or when a member last reconnected, whichever is
+	// later.
 	since time.Duration
 
 	parts    int           // the progress towards raft's next tick, which is due at tickParts
@@ -159,15 +159,15 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	return f.withinSessions(least, generous)
 }
 
-// withinSessions chooses a timeout between its two arguments. least is the timeout that an election
-// needs, and generous also allows for the scheduling delay of all busy voters. The result is the
-// longest timeout in that range that the shortest TTL permits; see timeoutsPerTTL.
+// withinSessions returns the longest timeout in the range [least, generous] that the shortest TTL
+// permits; see timeoutsPerTTL. The lower bound is the timeout that an election needs. The upper
+// bound also allows for the scheduling delay of all busy voters.
 func (f Facts) withinSessions(least, generous time.Duration) time.Duration {
 	return min(generous, max(least, f.ShortestTTL/timeoutsPerTTL))
 }
 
-// needed returns the scheduling delay and the response of the voters that an election needs. If the
-// voters that are not busy form a majority, the delay of a busy node does not count.
+// needed returns the scheduling delay and the response time of those voters that must take part in
+// an election. A busy node's delay does not count if the voters that are not busy form a majority.
 func (t *Timer) needed(f Facts) (hop, response time.Duration) {
 	if !timeouts.IsPunctual(f.Others, f.Hop) {
 		return f.Hop, t.response
@@ -191,9 +191,9 @@ func (t *Timer) stretch(timeout, round, leaderless time.Duration) time.Duration 
 	return min(n*timeout, max(timeouts.MaxElection, t.response*5/2))
 }
 
-// Advance takes one step, and returns how many ticks raft gets. delay is this node's scheduling
-// delay. A busy node misses steps, so a step counts for the time that has actually passed, up to
-// that delay.
+// Advance takes one step, and returns how many ticks raft gets. The argument delay is this node's
+// scheduling delay. A busy node misses steps. So Advance counts the time that has actually passed
+// since the last step, up to that delay.
 func (t *Timer) Advance(timeout, delay, now time.Duration) (ticks int) {
 	passed := max(t.Step(), min(now-t.stepped, delay))
 	t.stepped = now

@@ -17,8 +17,8 @@ type Voters struct {
 	Incoming, Outgoing []uint64
 }
 
-// IsMajority reports whether this node and the other voters for which match returns true form a
-// majority.
+// IsMajority reports whether the matching voters form a majority. This node always matches. Another
+// voter matches if match(id) returns true.
 func (v Voters) IsMajority(match func(id uint64) bool) bool {
 	return v.MajorityTime(func(id uint64) time.Duration {
 		if match(id) {

@@ -15,9 +15,9 @@ const moveCost = 5 * time.Minute
 // writes, and restarts the TTLs of sessions whose holders have died (S11).
 var moveDelays = [...]time.Duration{timeouts.Report / 2, timeouts.Report / 2, 7 * time.Second, 30 * time.Second, moveCost}
 
-// Account is a kind of move. Each account counts its moves separately, so that moves away from a
-// slow or busy leader (Speed) never delay a move away from a leader with broken links (Links),
-// which is needed to keep sessions alive.
+// Account is a kind of move. Links counts the moves away from a leader with broken links, and Speed
+// counts the moves away from a slow or busy leader. Moves of the kind Links are needed to keep
+// sessions alive. The accounts are separate so that moves of the kind Speed never delay them.
 type Account int
 
 // The accounts.

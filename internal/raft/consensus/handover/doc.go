@@ -19,13 +19,14 @@
 //   - Requested: the leader is stopping or is about to become a learner, or an operator has asked
 //     for a transfer. One of the voters that the request names takes over at once.
 //
-// NoMajority and FewerLinks rely on the other voter's reports. The move begins only if a report
-// from after the waiting time confirms that the voter still reaches more voters than the leader.
+// NoMajority and FewerLinks rely on the other voter's reports. After the waiting time, a new report
+// must confirm that the voter still reaches more voters than the leader. Only then does the move
+// begin.
 //
 // Busy has further conditions. The TTLs of all sessions must be long enough to outlast the
 // election. The voter's links and its disk must be fast enough. For the disk, the voter's latest
-// fsyncs of the last 30 s are compared with the leader's. The voter's fsyncs are allowed to take
-// longer by three times the leader's scheduling delay, but by no more than 500 ms.
+// fsyncs of the last 30 s are compared with the leader's. The voter's fsyncs may be slower by a
+// margin. That margin is three times the leader's scheduling delay, and at most 500 ms.
 //
 // # The successor
 //

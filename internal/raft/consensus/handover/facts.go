@@ -16,8 +16,8 @@ type Facts struct {
 	// Majority is the number of voters that a commit needs. Reach is the number of voters whose
 	// links to the leader are not known to fail. Both numbers include the leader.
 	Majority, Reach int
-	// ProbeLead is how much earlier than the other voters the leader might have found a link that
-	// loses large packets.
+	// The leader can find a link that loses large packets before the other voters have probed their
+	// own links. ProbeLead is how much earlier that can be.
 	ProbeLead time.Duration
 	// Distance is the shortest round trip to a majority.
 	Distance time.Duration
@@ -51,8 +51,9 @@ type Voter struct {
 	// Reach is the number of voters that this voter certainly reaches. It is 0 if this voter and
 	// the leader have different configurations.
 	Reach int
-	// Behind means that, at its last report (a links.Report, which voters send regularly), the voter
-	// still lacked entries that were committed before its previous report.
+	// Behind means that the voter lags by more than the interval between two of its reports
+	// (links.Report). At its last report, it still lacked entries that were committed before the
+	// previous report.
 	Behind bool
 	// ReportAge is the time since the voter's last report. Sync is how long the voter's latest
 	// fsyncs took.

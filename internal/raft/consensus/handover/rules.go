@@ -82,8 +82,9 @@ func isNoWorse(f *Facts, v *Voter) bool {
 }
 
 // untilStretched returns how long a busy leader waits before it hands over to v. If v needs the
-// votes of busy voters, the election will be slow. The wait is then unlimited, until the nodes have
-// stretched (lengthened) the TTLs of their sessions enough to outlast that election.
+// votes of busy voters, the election will be slow. The nodes must first stretch (lengthen) the TTLs
+// of their sessions enough to outlast that election. Until they have done so, the result is
+// infinite.
 func untilStretched(f *Facts, v *Voter) time.Duration {
 	if f.ShortestTTL < timeouts.Slowness(v.Election, 0) {
 		return math.MaxInt64
