@@ -17,11 +17,11 @@ import (
 // current run; [Node.Peers] has the nodes that should exist.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
-// WatchMembers streams what gossip knows: first the current members, without changes, then a view
-// after each change. Slow readers get several changes in one view. If a reader is more than 1,024
-// changes behind, View.Skipped counts the changes that were dropped. The stream ends when ctx ends,
-// or with [ErrClosed] when the node has ended.
-// [Node.SetTags] causes no view here; see [Node.WatchTags].
+// WatchMembers streams what gossip knows, as a series of views. The first view has the current
+// members and lists no changes. Another view follows after each change. Slow readers get several
+// changes in one view. If a reader is more than 1,024 changes behind, View.Skipped counts the
+// changes that were dropped. The stream ends when ctx ends, or with [ErrClosed] when the node has
+// ended. It does not report the changes that [Node.SetTags] makes; see [Node.WatchTags].
 func (n *Node) WatchMembers(ctx context.Context) iter.Seq2[membership.View, error] {
 	return translateViews(n.gossip.Watch(ctx))
 }
@@ -38,9 +38,9 @@ func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] 
 // on this node, and on other nodes when gossip has reached them. The node announces its latest tags
 // at most once a second. Every change is sent to all nodes, so put larger data into ephemeral keys.
 //
-// The tag "zone" keeps its value from Config.Tags, even if tags omits it; a different value for
-// "zone" is an error. Tags larger than [membership.MaxTags] fail with [membership.ErrTooLarge], and
-// a long Config.Zone lowers that limit slightly. The only other error is [ErrClosed]. After an
+// The tag "zone" keeps its value from Config.Tags, even if the new tags omit it; a different value
+// for "zone" is an error. Tags larger than [membership.MaxTags] fail with [membership.ErrTooLarge],
+// and a long Config.Zone lowers that limit slightly. The only other error is [ErrClosed]. After an
 // error the tags are unchanged.
 func (n *Node) SetTags(tags map[string]string) error {
 	return outcome.With("set tags", "", translateClosed(n.gossip.SetTags(tags)), NotDone)

@@ -84,9 +84,9 @@ func (n *Node) OpenStream(ctx context.Context, peer, subject string, opts ...tra
 	return n.messages.OpenStream(ctx, peer, subject, opts...)
 }
 
-// Publish sends a message to all current subscribers, on any node, whose prefix matches the topic.
-// It does not block, and messages are not stored: a slow subscriber loses messages, and is told how
-// many.
+// Publish sends a message to all current subscribers whose prefix matches the topic. They can be on
+// any node. Publish does not block, and messages are not stored: a slow subscriber loses messages,
+// and is told how many.
 //
 // It returns the number of connections that have accepted the message. In a large cluster, hubs
 // relay publications, so one connection can serve many nodes; see [transport.Messenger.Publish].
@@ -104,9 +104,9 @@ func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...t
 // restart. [transport.Subscription.Ready] waits until the connected peers know of it. Close the
 // subscription when it is no longer needed.
 //
-// A [transport.LagError] reports lost publications. The error arrives only once this node reaches
-// the publisher, or both are connected to the same hub. So a loss can go unreported if the
-// publisher ends while it is cut off from this node.
+// A [transport.LagError] reports lost publications. The error cannot arrive until this node reaches
+// the publisher, either directly or through a hub to which both are connected. So a loss can go
+// unreported if the publisher ends while it is cut off from this node.
 func (n *Node) Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error) {
 	return n.messages.Subscribe(prefix, opts...)
 }

@@ -30,9 +30,9 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 	return recovery.Write(ctx, w, snapshot, time.Now(), Version)
 }
 
-// TransferLeader makes the voter with this name the leader of the cluster, or any voter other than
-// the current leader if name is "". It blocks until that voter leads or ctx ends. Writes in
-// progress wait a moment, or about a second if that voter is silent; no write fails.
+// TransferLeader makes the named voter the leader of the cluster. If name is "", it picks any voter
+// other than the current leader. It blocks until that voter leads or ctx ends. Writes in progress
+// wait a moment, or about a second if that voter is silent; no write fails.
 //
 // Errors: [kv.ErrInvalid] if there is no such voter, transport.ErrUnreachable if the voter does not
 // answer, the errors of [Node.Ready], and the cause of ctx.
@@ -49,8 +49,8 @@ func (n *Node) TransferLeader(ctx context.Context, name string) error {
 //
 // Three rules keep a full cluster working:
 //
-//   - Clients cannot crowd out nodes. Nodes may exceed Sessions, QueueSlots, and the quota of
-//     sessions, locks and groups by 50 %.
+//   - Clients cannot crowd out nodes, because nodes may exceed three limits by 50 %. These are
+//     Sessions, QueueSlots, and the quota that sessions, locks and groups share.
 //   - Firing a named event (see [Node.Event]) never fails because of the quota, and these events
 //     never use space that a lock needs. The cluster drops the oldest events instead.
 //   - kith's own small keys, such as the marks of drained nodes, may exceed the quota by 1 MiB.

@@ -97,8 +97,8 @@ func (n *Node) mayBeListedNow(list *peers.Peers) bool {
 	return id.MayBeListed(list)
 }
 
-// apply makes list the current peers list. Only the entries of other peers take effect: this node
-// keeps its own entry until it restarts.
+// apply replaces the current peers list with the given list. Only the entries of other peers take
+// effect: this node keeps its own entry until it restarts.
 func (n *Node) apply(list *peers.Peers) error {
 	if _, err := endpoint.ClusterName(n.cfg.Cluster, list); err != nil {
 		return err
@@ -125,10 +125,10 @@ func (n *Node) apply(list *peers.Peers) error {
 	return nil
 }
 
-// SetPeers edits the peers list on a node that was started with Config.Peers. It compares list with
-// the list that this node was last given, and applies the difference to the whole cluster: peers
-// are added, removed or changed everywhere, and the leader adjusts the voters. Changes to a node's
-// own entry take effect when it restarts.
+// SetPeers edits the peers list on a node that was started with Config.Peers. It compares the new
+// list with the one that this node was last given, and applies the difference to the whole cluster:
+// peers are added, removed or changed everywhere, and the leader adjusts the voters. Changes to a
+// node's own entry take effect when it restarts.
 //
 // SetPeers does not block: the edit applies on this node at once, and elsewhere when a majority of
 // the voters has agreed. [Status].PeersConflicts reports three cases in which an edit does not
@@ -162,17 +162,17 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 	return n.edits.Edit(list.Clone())
 }
 
-// EditPeers changes the peers list of the whole cluster. You can call it on any node. It calls edit
-// with a copy of the list in the replicated state, and calls edit again if another change of the
-// list is committed first. EditPeers blocks until a majority of the voters has agreed on the
-// result, or ctx ends. edit must not call methods of this node.
+// EditPeers changes the peers list of the whole cluster. You can call it on any node. It calls
+// edit(list) with a copy of the list in the replicated state. If another change of the list is
+// committed first, it calls edit(list) again. EditPeers blocks until a majority of the voters has
+// agreed on the result, or ctx ends. The edit function must not call methods of this node.
 //
 // If the list comes from a server, make the same change there. Otherwise the cluster reverts to the
 // server's list after about two minutes, except that it keeps added peers while they run.
 //
-// After these errors the list is unchanged: the error of edit, a *peers.InvalidError with all
-// faults of the edited list, and the errors of [Node.Ready]. An error whose outcome is [Unknown]
-// means that the edit may still take effect.
+// After these errors the list is unchanged: an error from the edit function, a *peers.InvalidError
+// with all faults of the edited list, and the errors of [Node.Ready]. An error whose outcome is
+// [Unknown] means that the edit may still take effect.
 func (n *Node) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
 	_, err := n.raft.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
 		list := agreed.Clone()

@@ -19,7 +19,7 @@
 //
 // # Counters
 //
-// [Store.Add] changes a number in one step, however many callers share the key. A [Bound] keeps the
+// [Store.Add] changes a number in one step, even if many callers share the key. A [Bound] keeps the
 // number within a limit:
 //
 //	count, err := store.Add(ctx, "stock/"+item, -1, kv.AtLeast(0))

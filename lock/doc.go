@@ -20,12 +20,12 @@
 //
 // # Fencing tokens
 //
-// A process can be paused, by the garbage collector, a debugger or a hypervisor, between checking
-// the context and writing. When it continues, another process may hold the lock. No lock can
-// prevent that, but the store that is written to can refuse late writes, because every holder has a
-// higher [Held.Token] than all earlier holders. Use kv.IfHeld for kith's own keys, and [Fence] for
-// other stores. With a limit above one, holders with different tokens work at the same time: use
-// only kv.IfHeld.
+// A process can be paused after it has checked the context and before it writes. The garbage
+// collector, a debugger or a hypervisor can cause such a pause. When the process continues, another
+// process may hold the lock. No lock can prevent that. But a store can refuse the late write,
+// because every holder has a higher [Held.Token] than all earlier holders. Use kv.IfHeld for kith's
+// own keys, and [Fence] for other stores. With a limit above one, holders with different tokens
+// work at the same time: use only kv.IfHeld.
 //
 // # Losing a lock
 //
@@ -37,9 +37,9 @@
 //   - kith.ErrClosed: the node was closed.
 //   - [ErrReleased]: the holder has called Release.
 //
-// A revoked lock still belongs to its holder until Release. In the other cases the lock is gone.
-// The exception is the lock of a kith.Client: it stays held until Release is called or the client's
-// session ends.
+// A revoked lock still belongs to its holder until Release. In the other cases, a lock from a Node
+// is gone. A lock from a kith.Client stays held until Release is called or the client's session
+// ends.
 //
 // Callers that stop waiting leave nothing behind: their slots in the queue are removed in the background if necessary.
 package lock

@@ -33,37 +33,36 @@ import (
 //
 // Three methods set the estimate:
 //
-//   - update takes the time of an applied entry or snapshot. Observers always call update. A member
-//     calls update until it has adopted the time of the current term's leader. A leader that has
-//     applied an entry of its own term does not call update, because its estimate would fall
-//     behind by the time that each commit takes.
-//   - limit only moves the estimate back. A member calls limit when a new leader sends writes,
-//     before the member has applied an entry of that leader's term. So by the time a member stores
-//     a leader's writes, the member's estimate is no longer ahead of that leader's. Messages
-//     without writes do not move the estimate back. Such a message might have waited in a
-//     connection until a partition healed, and its old time would look like the time of a restarted
-//     leader.
-//   - adopt follows the times that the leader states, once the member has applied an entry of that
-//     leader's term. Observers call adopt for each view from the leader. They get a view at each
-//     election and on each new connection. The first stated time of a term replaces the estimate. A
-//     later stated time moves the estimate forward if the estimate is behind.
+//   - update() takes the time of an applied entry or snapshot. Observers always call it. A member
+//     calls it until the member has adopted the time of the current term's leader. A leader stops
+//     calling it after applying an entry of its own term. Otherwise the leader's estimate would
+//     fall behind by the time that each commit takes.
+//   - limit() only moves the estimate back. A member calls it when writes arrive from a new leader,
+//     that is, a leader whose entries the member has not begun to apply. So when a member stores a
+//     leader's writes, the member's estimate is no longer ahead of that leader's. Messages without
+//     writes do not move the estimate back. Such a message might have waited in a connection until
+//     a partition healed, and its old time would look like the time of a restarted leader.
+//   - adopt() follows the times that the leader states. A member begins to call it after applying
+//     an entry of that leader's term. Observers call it for each view from the leader. They get a
+//     view at each election and on each new connection. The first stated time of a term replaces
+//     the estimate. Each further stated time moves the estimate forward if the estimate is behind.
 //
 // Two corrections keep the estimate close to the leader's:
 //
-//   - For late messages. A time that is behind the estimate has usually spent a while in transit,
-//     so update and adopt do not step back to that time. Stepping back would lengthen TTLs.
-//     Likewise, if the first stated time of a term arrived late, the next heartbeat moves the
+//   - For late messages. A time that is behind the estimate has usually spent a while in transit.
+//     So update() and adopt() normally do not step back to that time, which would lengthen TTLs.
+//     The first stated time of a term can arrive late too. The next heartbeat then moves the
 //     estimate forward.
-//   - For clock drift. This node's clock might run faster than the leader's. So update does accept
-//     a time that is behind by no more than the possible drift, and adopt subtracts the possible
+//   - For clock drift. This node's clock might run faster than the leader's. So update() steps back
+//     if the difference is small enough for drift to explain it. adopt() subtracts the possible
 //     drift whenever the leader states a time.
 //
 // An estimate can therefore step back, although the state machine's time does not. Code that
 // subtracts from an estimate must treat a negative result as 0.
 //
 // Reads compute the remaining TTL of a key from a separate estimate, readClock. That estimate
-// follows only the applied entries, and is reset by the first entry of each term that has a new
-// time. If an entry arrives late, reads show TTLs that are too long by that delay.
+// follows only the applied entries. It is reset once in each term, by the first entry that carries
+// a new time. If an entry arrives late, reads show TTLs that are too long by that delay.
 
 // leaderTimeField is the number of the protobuf field that carries the leader's estimate. Raft's
 // messages do not define this field, so raft and releases before 0.11.0 ignore it.
@@ -137,11 +136,13 @@ func (o *observer) takeLeaderTime(from uint64, v view) {
 	}
 }
 
-// adopt takes the time that a leader has stated, once this node applies that leader's entries. The
-// first time of a term replaces the estimate, even if that is a step back. If a later time is
-// behind the estimate, its message has arrived late, and the time does not replace the estimate.
-// adopt then only subtracts the drift that is possible between the two stated times, so that a fast
-// clock never gets ahead of the leader's.
+// adopt takes the time that a leader has stated. It is called only after this node has begun to
+// apply that leader's entries.
+//
+// The first time of a term replaces the estimate, even if that is a step back. For each further
+// time, adopt subtracts the drift that is possible since the previous stated time, so that a fast
+// clock never gets ahead of the leader's. If the stated time is then ahead of the estimate, it
+// replaces the estimate. If it is behind, its message has arrived late, and the estimate stays.
 func (c *agreedClock) adopt(agreed, term uint64, clock time.Duration) {
 	if term != c.term {
 		*c = agreedClock{base: agreed, at: clock, heard: agreed, term: term}

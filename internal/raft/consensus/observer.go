@@ -66,8 +66,8 @@ type observer struct {
 	leaving atomic.Bool // the observer is leaving, and must not register again
 }
 
-// Observe starts the replica of an observer. It uses only the ID of cfg.Cluster, and ignores
-// cfg.Self, cfg.PID, cfg.FS and cfg.Dir. It does not block.
+// Observe starts the replica of an observer. It does not block. It ignores cfg.Self, cfg.PID,
+// cfg.FS, cfg.Dir, and all fields of cfg.Cluster except the ID.
 func Observe(cfg Config, own ObserverConfig) *Replica {
 	cfg.Self, cfg.FS, cfg.Dir = state.ObserverID(rand.Uint64()), nil, ""
 	o := &observer{

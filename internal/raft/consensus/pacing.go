@@ -17,9 +17,11 @@ import (
 // these nodes: every few ticks, it sends them the newly committed entries in one batch. All
 // observers are paced, and so are all learners except a few spare ones.
 //
-// A paced node gets entries at once if a caller on that node waits for them. This applies to
-// entries with the node's own proposals, entries up to one of the node's read indexes, and changes
-// in which the node has announced an interest (interests.go).
+// A paced node gets entries at once if a caller on that node waits for them. These entries are:
+//
+//   - Entries that contain the node's own proposals.
+//   - Entries up to the index that a read on the node waits for.
+//   - Entries with changes that the node has asked to hear about (interests.go).
 //
 // Raft creates one append message for each learner and entry. The leader holds back the appends for
 // a paced learner, and merges them into one message.

@@ -51,8 +51,8 @@ type Host interface {
 	// NewReport returns this node's report, with the fields about links left unset.
 	NewReport() Report
 	// ProbeLarge sends large packets to a member on a new connection, in the background. It then
-	// calls done in the Raft loop. lagging reports whether this node is lagging behind the log when
-	// done is called.
+	// calls done(err, lagging) in the Raft loop. The argument lagging is true if this node lags
+	// behind the log at that moment.
 	ProbeLarge(id uint64, done func(err error, lagging bool))
 }
 
@@ -254,8 +254,8 @@ func (s *Monitor) Count(match func(*Link) bool) (n int) {
 // IsMajority reports whether this number of voters is a majority.
 func (s *Monitor) IsMajority(voters int) bool { return 2*voters > len(s.roles.Voters) }
 
-// IsUp reports whether the status shows a member as connected, given that a connection to the
-// member is open.
+// IsUp reports whether the status should show a member as connected. It assumes that a connection
+// to the member is open.
 func (s *Monitor) IsUp(p *Link) bool {
 	switch {
 	case s.roles.Leader == 0 && p.heard <= s.leaderSeen:

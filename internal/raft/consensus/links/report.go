@@ -38,8 +38,8 @@ type Report struct {
 	// Overloaded means that the sender is the leader and still commits entries, but proposals wait
 	// a long time for their commit.
 	Overloaded bool
-	// MoveDebt limits how often leadership moves because of broken links. The cluster counts such
-	// moves (handover.Links), and forgets them over time. MoveDebt is the time until it has
+	// MoveDebt limits how often broken links make leadership move. The cluster counts such moves
+	// (handover.Links), and forgets them over time. MoveDebt is the time until the cluster has
 	// forgotten all of them, as far as the sender knows.
 	MoveDebt time.Duration
 	// Failed is the Raft ID of a member that has failed under this leader or an earlier leader, or

@@ -17,9 +17,9 @@
 //   - The node is 2 s late in applying the session's last grant or revocation of a lock. The leader
 //     names the revision of that change when it confirms a renewal, and the 2 s count from that
 //     confirmation.
-//   - The node still lacks an entry, and already knew 2 s before the last confirmation that the
-//     entry was committed. This rule replaces the previous rule if the leader runs 0.5.0 or
-//     earlier, because those releases name no revision.
+//   - The node has lacked a committed entry for 2 s. The 2 s count from the moment at which the
+//     node learned of the commit, up to the last confirmation of a renewal. This rule replaces the
+//     previous rule if the leader runs 0.5.0 or earlier, because those releases name no revision.
 //
 // # From delays to a TTL
 //
