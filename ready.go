@@ -13,14 +13,15 @@ import (
 var ErrNotReady = errors.New("kith: not ready")
 
 // RequireForReady adds a condition to [Node.CheckReady], and so to /readyz: the node is ready only
-// while check returns nil. Errors use name to say which part of the program is not ready. Call
-// remove to remove the condition. [Node.Ready] ignores conditions, so a program can wait for the
-// cluster before it meets its conditions. RequireForReady panics if check is nil.
+// while check() returns nil. The argument name appears in errors, to say which part of the program
+// is not ready. The returned function removes the condition. [Node.Ready] ignores conditions, so a
+// program can wait for the cluster before it meets its conditions. RequireForReady panics if check
+// is nil.
 //
-// check is called for each probe, in a goroutine of its own and never twice at the same time. It
-// should return within milliseconds. The probe fails if check panics, or has not returned when the
-// probe ends. Close does not wait for check. After a failure, check is also called every two
-// seconds until it passes, and [Status].Findings has the failure meanwhile.
+// Each probe calls check() in a separate goroutine, but two calls never overlap. A call should
+// return within milliseconds. The probe fails if the call panics, or has not returned when the
+// probe ends. Close does not wait for the call. After a failure, the node also calls check() every
+// two seconds until it passes. Meanwhile, [Status].Findings shows the failure.
 func (n *Node) RequireForReady(name string, check func() error) (remove func()) {
 	if check == nil {
 		panic("kith: RequireForReady " + name + ": check is nil")
@@ -28,10 +29,12 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 	return n.health.Conditions.Add(name, check)
 }
 
-// CheckReady is the readiness probe, which /readyz serves. It returns nil if [Node.Ready] returns
-// nil, the node is neither stalled nor behind, its writes are not stuck, and all conditions of
-// [Node.RequireForReady] are met. It writes nothing. It blocks until it has the result or ctx ends,
-// so give ctx a deadline.
+// CheckReady is the readiness probe, which /readyz serves. It writes nothing. It blocks until it
+// has the result or ctx ends, so give ctx a deadline. It returns nil if all of these are true:
+//
+//   - [Node.Ready] returns nil.
+//   - The node is neither stalled nor behind, and its writes are not stuck.
+//   - All conditions of [Node.RequireForReady] are met.
 //
 // The check includes a linearizable read. If a busy program delays this node or a voter by 100 ms
 // or more, that read can outlast the probe's time-out. The node then reads in the background

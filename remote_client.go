@@ -35,9 +35,9 @@ import (
 // Lead is still running on the old handle, that call keeps its lock or position until the call's
 // context ends.
 //
-// A program in another process must compute for itself the deadline by which it has to stop using
-// what it holds. Start at the time at which the program sent the last successful renewal, add 99 %
-// of the TTL, and subtract the time that the program needs to stop.
+// A program in another process must stop using what it holds by a deadline, which it has to compute
+// itself. Start at the time at which the program sent the last successful renewal, add 99 % of the
+// TTL, and subtract the time that the program needs to stop.
 type Client struct {
 	id      string
 	ttl     time.Duration
@@ -61,9 +61,9 @@ func (n *Node) Client(id string, ttl time.Duration) *Client {
 // Reads still work.
 //
 // For keys and for the client's own locks and members, the session is checked atomically with the
-// change. For the named events of [Node.Event], revocations, and transactions with the maximum
-// number of operations (see [Limits]), the session is checked first, and might end between that
-// check and the commit of the change.
+// change. The check is not atomic for three kinds of changes: the named events of [Node.Event],
+// revocations, and transactions with the maximum number of operations (see [Limits]). For these,
+// the session is checked first, and might end before the change is committed.
 func (n *Node) ClientInSession(id string, session uint64) *Client {
 	return n.newClient(remote.Bind(n.raft, id, session), id, 0)
 }
@@ -134,10 +134,11 @@ func (c *Client) Renew(ctx context.Context) (id uint64, ttl time.Duration, err e
 // everything that belongs to it. End blocks until the change is committed, or until ctx or the node
 // ends. The error is [ErrSessionEnded] if there is no session.
 //
-// Before the session ends, each open handle that has ever held a lock, a group position or a shard
-// must confirm that it has stopped. A handle cannot do so if its node is cut off, or has ended
-// without Leave or Retire. End then waits until the session times out. If ctx ends during that
-// wait, the session still times out, because it can no longer be renewed.
+// Before the session ends, its open handles must confirm that they have stopped. This applies only
+// to handles that have ever held a lock, a group position or a shard. A handle cannot confirm if
+// its node is cut off, or has ended without Leave or Retire. End then waits until the session times
+// out. If ctx ends during that wait, the session still times out, because it can no longer be
+// renewed.
 func (c *Client) End(ctx context.Context) error {
 	const op = "end session"
 	if c.id == "" {

@@ -19,16 +19,18 @@ func (n *Node) KeyFingerprint() string {
 	return n.endpoint.Key.Fingerprint()
 }
 
-// AddProblems adds a source of problems, like Config.Problems, to a running node. check returns
-// what is wrong with a part of the program, in sentences, for [Status] and `kith doctor`. It must
-// not block, and may be called concurrently. Call remove to unregister it.
+// AddProblems adds a source of problems, like Config.Problems, to a running node. check() returns
+// sentences that say what is wrong with a part of the program. They appear in [Status] and
+// `kith doctor`. check() must not block, and may be called concurrently. Call remove() to
+// unregister it.
 func (n *Node) AddProblems(check func() []string) (remove func()) {
 	return n.health.Problems.Add(check)
 }
 
-// AddWarnings adds a source of warnings. check describes things that work now but may fail later,
-// in sentences, for [Checkup] and `kith doctor`. Warnings do not make the node unhealthy. check may
-// read local files, and may be called concurrently. Call remove to unregister it.
+// AddWarnings adds a source of warnings. check() returns sentences about things that work now but
+// may fail later. They appear in [Checkup] and `kith doctor`. Warnings do not make the node
+// unhealthy. check() may read local files, and may be called concurrently. Call remove() to
+// unregister it.
 func (n *Node) AddWarnings(check func() []string) (remove func()) {
 	return n.health.Warnings.Add(check)
 }

@@ -30,13 +30,13 @@ type Replica struct {
 	log  *slog.Logger
 	logs *logqueue.Queue
 
-	// stopping ends when there is a reason to stop. The context's cause is that reason.
+	// r.stopping ends when there is a reason to stop. The context's cause is that reason.
 	stopping  context.Context
 	beginStop context.CancelCauseFunc
-	// life is the context of the program and its functions.
+	// r.life is the context of the program and its functions.
 	life    context.Context
 	endLife context.CancelFunc
-	// accepting ends when servers and the functions of Accept must take no new work.
+	// r.accepting ends when servers and the functions passed to Accept must stop taking new work.
 	accepting    context.Context
 	endAccepting context.CancelFunc
 
@@ -82,7 +82,7 @@ func newReplica(ctx context.Context, node *kith.Node, cfg Config, dropEarly func
 	return r
 }
 
-// reportSetUp fails /readyz and "kith status" until end is called.
+// reportSetUp makes /readyz and "kith status" fail until the returned function is called.
 func reportSetUp(node *kith.Node) (end func()) {
 	removeCondition := node.RequireForReady("replica", func() error { return errors.New("it is starting") })
 	removeProblem := node.AddProblems(func() []string {
@@ -102,9 +102,9 @@ func (r *Replica) Node() *kith.Node { return r.node }
 // Go adds work that lasts as long as the node: Group.Lead, Set.Run of package shard, and goroutines
 // that handlers rely on. The context of fn ends after the node has left.
 //
-// If fn returns before the stop, even with nil, the replica stops and Wait fails. Otherwise a
-// replica that looks healthy would never do this work again. If a piece of work is meant to finish,
-// run it during the set-up, or in a goroutine of your own.
+// If fn returns before the stop, even with nil, the replica stops and Wait fails. If the replica
+// kept running, it would look healthy but never do this work again. If a piece of work is meant to
+// finish, run it during the set-up, or in a goroutine of your own.
 //
 // During the stop, an error of fn makes Wait fail too, unless the error only reports the stop:
 // context.Canceled, kith.ErrClosed, kith.ErrSessionEnded, net.ErrClosed or http.ErrServerClosed.
@@ -154,8 +154,8 @@ func (r *Replica) Serve(s *http.Server) {
 	})
 }
 
-// add calls appendTo under the mutex, unless the program has used the method wrongly. origin is the
-// method with the position of its caller, such as "Go at main.go:12".
+// add calls appendTo under the mutex, unless the program has used the method wrongly. The argument
+// of appendTo names the method and the place of the call, such as "Go at main.go:12".
 func (r *Replica) add(method string, isNil bool, appendTo func(origin string)) {
 	_, file, line, _ := runtime.Caller(2)
 	origin := fmt.Sprintf("%s at %s:%d", method, filepath.Base(file), line)
@@ -180,10 +180,15 @@ func (r *Replica) add(method string, isNil bool, appendTo func(origin string)) {
 // stopped and the node has left. If the stop has begun during the set-up, Wait starts nothing.
 //
 // Wait returns nil after a clean stop. Otherwise its error wraps all failures, in the order in
-// which they occurred. These are failures: a port that cannot be opened, a function or server that
-// has ended before the stop, a function that outlasts the stop, the end of the node, and the errors
-// of Node.Leave. Other work that is late only causes a warning. A second call returns the result of
-// the first.
+// which they occurred. A second call returns the result of the first. The failures are:
+//
+//   - A port cannot be opened.
+//   - A function or server ends before the stop.
+//   - A function is still running at the end of the stop.
+//   - The node ends before the replica calls Node.Leave.
+//   - Node.Leave returns an error.
+//
+// Any other work that finishes late causes only a warning.
 func (r *Replica) Wait() error {
 	r.mu.Lock()
 	first := !r.waited

@@ -24,14 +24,14 @@ import (
 // node has left.
 //
 // The set-up can begin before the cluster has formed. Calls that need a majority wait for the
-// cluster, and so does Node.Ready. With Run, the node keeps up to 16,384 messages from Node.Send
-// that arrive before their handler is registered. They wait for the handler until the set-up ends.
+// cluster, and so does Node.Ready. A message from Node.Send may arrive before its handler is
+// registered. With Run, up to 16,384 such messages wait for their handlers until the set-up ends.
 type Program func(ctx context.Context, r *Replica) error
 
 var errNilProgram = errors.New("replica: the program is nil")
 
-// Run starts a node and its API, calls program on the calling goroutine, and blocks until program
-// has returned and the node has left. The API answers once kith.Start has returned.
+// Run starts a node and its API, calls the program on the current goroutine, and blocks until the
+// program has returned and the node has left. The API answers once kith.Start has returned.
 //
 // Run handles SIGTERM and SIGINT. Either signal begins the stop, and so does the end of ctx. A
 // second signal kills the process. Signals within a second of the first are ignored, because
@@ -87,8 +87,8 @@ func startAPI(ctx context.Context, node *kith.Node, cfg httpapi.Config, listener
 
 	api, err := httpapi.Start(ctx, node, cfg)
 	if optional && errors.Is(err, apidir.ErrNoDirectory) {
-		// Without a TCP port, the field Open gives no user access to the API. Its only effect here
-		// is that ErrNoDirectory becomes a warning.
+		// Setting Open is safe here, because the API has no TCP port. The only effect of Open is
+		// that ErrNoDirectory becomes a warning.
 		probes := httpapi.Config{Addr: httpapi.Off, Open: true, HealthAddr: cfg.HealthAddr, Metrics: cfg.Metrics}
 		return httpapi.Start(ctx, node, probes)
 	}

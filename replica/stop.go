@@ -15,8 +15,8 @@ import (
 // lastReplies is how long HTTP handlers can still send their replies after the node has left.
 const lastReplies = time.Second
 
-// isStopping reports whether there is a reason to stop. Work can notice the end of the node before
-// r.stopping does.
+// isStopping reports whether there is a reason to stop. It also checks the node's context, because
+// work can notice the end of the node before r.stopping has ended.
 func (r *Replica) isStopping() bool {
 	return r.stopping.Err() != nil || r.node.Context().Err() != nil
 }

@@ -51,7 +51,8 @@ type Target struct {
 // index, calls fail with [ErrInvalid].
 func (s *Set) At(index int) Target { return Target{s, index} }
 
-// Call is [Set.Call] for this shard. The handler gets subject in place of a key; it may be empty.
+// Call is [Set.Call] for this shard. The handler gets the argument subject in place of a key. The
+// subject may be empty.
 func (t Target) Call(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return call{set: t.set, index: t.index, key: subject}.do(ctx, body, opts)
 }
@@ -113,7 +114,7 @@ func (c *call) failed(err error) error {
 // errNoState means that this node has no copy of the state in which to look up the owner.
 var errNoState = errors.New("shard: no state")
 
-// send makes one attempt, to the owner that find returns.
+// send makes one attempt, to the owner that find(set, index) returns.
 func (c *call) send(ctx context.Context, find func(s *Set, index int) (string, error)) (reply transport.Message, err error) {
 	if c.owner, err = find(c.set, c.index); err != nil {
 		return reply, err
@@ -210,9 +211,9 @@ func (c *call) expired(ctx context.Context, waiting error) error {
 	return &outcome.Error{Err: fmt.Errorf("%w: %w", waiting, context.Cause(ctx)), Outcome: outcome.NotDone}
 }
 
-// callHead is the size of a request's header. The header has the number of shards in the set and
-// the shard's index in two bytes each, and the length of the key in four, all big-endian. The key
-// and the body follow.
+// callHead is the size of a request's header. Two bytes hold the number of shards in the set, two
+// hold the shard's index, and four hold the length of the key. All are big-endian. The key and the
+// body follow.
 const callHead = 8
 
 func encodeCall(to address, key string, body []byte) []byte {

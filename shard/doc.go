@@ -30,9 +30,10 @@
 // # Balance
 //
 // Shards are spread in proportion to the workers' weights, with the fewest moves. The result can be
-// uneven while shards fail or are stuck, or while workers fail, keep restarting, are drained or are
-// full. Two cases can cause a few extra moves: unequal weights, and small sets. A set is small if
-// it has fewer than two shards per worker, and the nodes run four sets or more.
+// uneven while shards fail or are stuck. Workers that fail, keep restarting, are drained or are
+// full can also make it uneven. Two cases can cause a few extra moves: unequal weights, and small
+// sets. A set is small if it has fewer than two shards per worker, and the nodes run four sets or
+// more.
 //
 // Successors are chosen so that the shards stay balanced after the loss of one worker or zone.
 // Within that rule, they are spread by weight. So if only a few workers have less than their share,
@@ -62,8 +63,8 @@
 // # Limits of the quarantine
 //
 // A shard that crashes its process is quarantined after five crashes at the earliest. Each crash
-// must come within 15 minutes of the previous one or, on a single node, within 30 s of the shard's
-// start. Other shards that are suspected of the crashes may have no owner meanwhile.
+// must come within 15 minutes of the previous one. On a single node, the limit is 30 s from the
+// shard's start. Other shards that are suspected of the crashes may have no owner meanwhile.
 //
 // If workers also die for other reasons, as on spot machines, a shard is quarantined only if its
 // owners die clearly faster than other workers. Detecting that can take three times as many
@@ -71,17 +72,19 @@
 // a set with only three or four workers. In a roll-out, workers that end by Close or are killed
 // count as crashed. Workers that end by Leave do not.
 //
-// Workers that are killed at random can still get a healthy shard quarantined, until the shard is
-// first tried again after 15 s. In simulations, that happens in up to a tenth of all series of 100
-// kills, and more often if another shard really does crash its owners.
+// If workers are killed at random, a healthy shard can still be quarantined by mistake. That
+// quarantine lasts until the shard is first tried again, after 15 s. In simulations with 100 kills
+// each, the mistake occurs in up to a tenth of the runs. It occurs more often if another shard
+// really does crash its owners.
 //
-// Crashes do not count if a set has three or more workers and loses all of them at once. Nor do
-// crashes count against a shard that returns errors while other shards return errors too. If
-// several shards begin to fail together, and no other shard starts successfully meanwhile, kith
-// assumes a fault that all workers share.
+// Crashes do not count if a set has three or more workers and loses all of them at once. If a shard
+// returns errors and other shards do too, crashes do not count against it either. If several shards
+// begin to fail together, and no other shard starts successfully meanwhile, kith assumes a fault
+// that all workers share.
 //
 // An owner that has only lost its session counts as crashed until it returns. The reason is that a
-// shard can stall the owner's process, and so end the session, before it crashes the process.
+// shard can first stall its owner's process, and crash it only later. The session then ends before
+// the crash.
 //
 // # Two signals
 //

@@ -19,10 +19,11 @@ func (l suspectLoad) admits(s rules.Suspect) bool {
 	return l.count < min(cmp.Or(l.limit, s.Limit), s.Limit)
 }
 
-// assignSuspects chooses a worker for each shard that is suspected of crashing its owners. A
-// suspect that is on trial is entered in owners. assigner.balance skips such shards, so the suspect
-// displaces no other shard. Any other suspect is marked in fixed, so that assigner.balance counts
-// it in the worker's share but does not move it.
+// assignSuspects chooses a worker for each shard that is suspected of crashing its owners.
+//
+// If the suspect is on trial in quarantine, assignSuspects sets owners[shard]. a.balance skips
+// shards that have an owner, so the suspect displaces no other shard. For any other suspect,
+// fixed[shard] is set. a.balance then counts the shard in the worker's share, but does not move it.
 func (a assigner) assignSuspects(owners []int, fixed []bool) {
 	for _, s := range a.verdict.Suspects {
 		fixed[s.Index] = false

@@ -10,7 +10,8 @@ import (
 // none is the worker index that means "no worker".
 const none = record.None
 
-// assignment has the index of a worker, or none, for each shard.
+// assignment has the owner and the successor of each shard. Each is the index of a worker, or the
+// constant none.
 type assignment struct {
 	owners, successors []int
 }
@@ -22,7 +23,7 @@ type constraints struct {
 
 	zones []string // the zone of each worker; "" if it has no zone
 
-	// spread makes the first workers get the larger shares, even if that causes a move.
+	// If spread is true, the first workers get the larger shares, even if that causes a move.
 	spread bool
 }
 
@@ -96,8 +97,8 @@ func countOwned(workers int, owners []int) []int {
 	return counts
 }
 
-// shares returns how many of total shards each worker gets. It prefers to round up the shares of
-// workers that already have the extra shard, because that saves a move.
+// shares returns how many shards each worker gets, out of the given total. It prefers to round up
+// the shares of workers that already have the extra shard, because that saves a move.
 func (c constraints) shares(total int, weights, counts []int) []int {
 	if c.spread {
 		counts = make([]int, len(weights))
@@ -118,9 +119,9 @@ func (c constraints) shares(total int, weights, counts []int) []int {
 // fraction is the part of a worker's share that is less than a shard.
 type fraction struct{ worker, remainder int }
 
-// divide returns each worker's share of total shards, rounded down. It also returns the fractions
-// that were cut off, and left, the number of shards still to be given out. A worker whose share
-// exceeds its limit gets only the limit, and the other workers divide the rest.
+// divide returns each worker's share of the total, rounded down. It also returns the fractions that
+// were cut off, and the number of shards that are left over. A worker whose share exceeds its limit
+// gets only the limit, and the other workers divide the rest.
 func (c constraints) divide(total int, weights []int) (shares []int, fractions []fraction, left int) {
 	weights = slices.Clone(weights)
 	var full []int
@@ -162,8 +163,9 @@ func sumOf(weights []int) (sum int) {
 	return sum
 }
 
-// roundRobin returns a function that returns the workers with room in turn. That function returns
-// the constant none when no worker has room left. The caller must reduce room as it assigns shards.
+// roundRobin returns a function that cycles through the workers that have room, one per call. That
+// function returns the constant none when no worker has room left. The caller must reduce room[w]
+// when it assigns a shard to worker w.
 func roundRobin(room []int) (next func() int) {
 	var turn []int
 	for w, n := range room {

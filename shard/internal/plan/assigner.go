@@ -25,7 +25,7 @@ type candidate struct {
 	failed   record.Bitmap         // shards that have failed on the worker
 	slow     record.Bitmap         // shards that the worker loads slowly
 	took     map[int]time.Duration // see record.FailureReport
-	lends    bool                  // its node is drained, so it is good only while it has a shard
+	lends    bool                  // its node is drained, so it needs a shard to stay in good standing
 }
 
 // equal reports whether nothing has changed that calls for a new plan.
@@ -56,19 +56,20 @@ func takers(set string, workers []candidate) []int {
 	return indexes
 }
 
-// assigner has the input from which its method run makes an assignment. Its fields refer to a
+// assigner holds the input for an assignment, which assigner.run makes. Its fields refer to a
 // worker by an index into workers, or by the constant none.
 type assigner struct {
 	workers []candidate
 	takers  []int
 	verdict rules.ShardVerdict
 
-	// For each shard, holders has the worker that holds the lock, unless the shard has failed on
-	// that worker. current has the two takers that are closest to getting the shard; see locate.
+	// holders[i] is the worker that holds the lock of shard i, unless the shard has failed on that
+	// worker. The field current has the two takers that are first in line for each shard; see the
+	// function locate.
 	holders []int
 	current assignment
 
-	tries  []int // for each worker, the shard of its trial, or none; a.run fills in new trials
+	tries  []int // the shard that each worker has for a trial, or none; a.run adds new trials
 	spread bool  // see constraints
 }
 
@@ -78,8 +79,9 @@ type assigner struct {
 // The takers get balanced shares of the shards. Three kinds of shards are left out of the balance:
 // shards that run on failing workers, shards that are used for trials, and shards that have failed
 // on a taker. A failed shard goes from taker to taker until it runs, and must not displace other
-// shards each time. If the takers have no room for a shard, it stays where it is, or else goes to
-// any worker that is not drained, or else gets no owner.
+// shards each time. If the takers have no room for a shard, it stays where it is if possible.
+// Otherwise it goes to any worker that has room and is not drained. If there is no such worker, it
+// gets no owner.
 func (a assigner) run() assignment {
 	next := unassigned(len(a.holders))
 	healthy := len(a.takers) > 0 && a.workers[a.takers[0]].standing == record.Good
@@ -113,9 +115,10 @@ func (a assigner) run() assignment {
 	return next
 }
 
-// fixed returns the shards that a.balance must leave on their takers. While moves are unsafe,
-// because no worker is good or the verdict suspends moves, these are all shards. Otherwise they are
-// the shards that load slowly, or have failed and not yet run well.
+// fixed returns the shards that a.balance must leave on their takers. Normally, these are the
+// shards that load slowly, and those that have failed and not yet run well. While moves are unsafe,
+// all shards must stay. Moves are unsafe if no worker is in good standing, or if a.verdict.Hold is
+// set.
 func (a assigner) fixed(healthy bool) []bool {
 	fixed := make([]bool, len(a.holders))
 	for i, holder := range a.holders {
@@ -126,8 +129,8 @@ func (a assigner) fixed(healthy bool) []bool {
 	return fixed
 }
 
-// preferFaster changes the successor of each shard that loads slowly to the taker that has loaded
-// this shard fastest.
+// preferFaster changes the successors of shards that load slowly. The new successor is the taker
+// that has loaded the shard fastest.
 func (a assigner) preferFaster(next assignment) {
 	counts, best := countOwned(len(a.workers), next.owners), make(map[int]time.Duration)
 	for _, w := range a.takers {
@@ -143,9 +146,9 @@ func unassigned(count int) assignment {
 	return assignment{slices.Repeat([]int{none}, count), slices.Repeat([]int{none}, count)}
 }
 
-// keepOnOthers assigns the shards that stay on workers other than takers. If any worker is good,
-// failing and untried workers keep the shards that they run or have for a trial. Drained workers
-// keep their shards while moves are unsafe; see a.fixed.
+// keepOnOthers assigns the shards that stay on workers other than takers. Failing and untried
+// workers keep the shards that they run or have for a trial, but only if some worker is in good
+// standing. Drained workers keep their shards while moves are unsafe; see a.fixed.
 func (a assigner) keepOnOthers(owners []int, healthy bool) {
 	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || a.verdict.Hold}
 	for i, holder := range a.holders {
@@ -163,8 +166,10 @@ func (a assigner) keepOnOthers(owners []int, healthy bool) {
 	}
 }
 
-// beginTrials gives a shard to each worker that asks for a trial and has no shard for it yet. The
-// first choice is a shard that has no owner anyway, and the second is a shard that has not failed
+// beginTrials gives a shard to each worker that asks for a trial and has no shard for it yet. A
+// trial tests whether a failing worker can run shards again.
+//
+// The first choice is a shard that has no owner anyway. The second is a shard that has not failed
 // on that worker. The search starts at a different shard for each trial.
 func (a assigner) beginTrials(owners []int, failed record.Bitmap) {
 	counts, spared := countOwned(len(a.workers), owners), a.verdict.Apart()
@@ -225,8 +230,8 @@ func (a assigner) keepFailed(owners []int, failed record.Bitmap) {
 	}
 }
 
-// balance divides the shards that have no owner in next among the takers. It skips the shards in
-// failed.
+// balance divides shards among the takers. It skips shard i if next.owners[i] is already set, or if
+// failed.Has(i).
 func (a assigner) balance(next assignment, failed record.Bitmap, fixed []bool) {
 	if len(a.takers) == 0 {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// maxCauses is how many workers the cause of a plan names.
+// maxCauses limits how many workers are named in the Cause of a plan.
 const maxCauses = 4
 
 // describeUnassigned says why a plan leaves shards without an owner. It returns "" if every shard
@@ -69,7 +69,8 @@ func describeChange(before, now *record.Plan) string {
 	return strings.Join(causes, ", ")
 }
 
-// describeStandings names the workers that two plans treat differently. before may be nil.
+// describeStandings names the workers that two plans treat differently. The earlier plan may be
+// nil.
 func describeStandings(before, now *record.Plan) (causes []string) {
 	if before == nil {
 		return nil

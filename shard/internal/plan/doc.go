@@ -7,9 +7,10 @@
 // # Which workers a plan has
 //
 // A plan includes all workers that agree with the planner on the number of shards and are not
-// leaving. A node flaps if it keeps losing its workers. A new worker on such a node must first stay
-// for [rules.Flaps.Delay], which is 2 s after the node's second loss, and 4 s after the third. The
-// worker need not wait if no other worker is in good standing; see [View.Standing].
+// leaving. The exception is a new worker on a flapping node, which is a node that keeps losing its
+// workers. Such a worker is included only after it has stayed for [rules.Flaps.Delay]. The delay is
+// 2 s if the node has lost a worker twice, and 4 s if it has lost one three times. There is no
+// delay if no other worker is in good standing; see [View.Standing].
 //
 // # When a plan is due
 //
@@ -35,9 +36,9 @@
 //     count against any shard, a review is due after 15 minutes.
 //
 // The times in rules 5 and 6 count from the last call of Make, even if that call kept the plan. If
-// nodes are busy, the 5 s of rule 2 grow by ten scheduling delays (see [Facts].Delay), and the
-// 300 ms of rule 4 by four. During that extra time, Decide asks to be called again within 500 ms,
-// because the nodes may stop being busy.
+// nodes are busy, two waits grow with the scheduling delay; see [Facts].Delay. The 5 s of rule 2
+// grow by ten times that delay, and the 300 ms of rule 4 grow by four times that delay. During that
+// extra time, Decide asks to be called again within 500 ms, because the nodes may stop being busy.
 //
 // # Who gets which shard
 //

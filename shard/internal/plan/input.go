@@ -26,7 +26,7 @@ func (in Input) hasMembersOf(v *View) bool {
 	return slices.EqualFunc(in.Workers, v.members, func(s *state.Slot, w record.Member) bool { return s.Token == w.ID })
 }
 
-// setFacts returns what the rules need to judge the shards. last may be nil.
+// setFacts returns what the rules need to judge the shards. The last plan may be nil.
 func (in Input) setFacts(v *View, last *record.Plan) rules.SetFacts {
 	f := rules.SetFacts{
 		Now:      record.Instant(in.Time),
@@ -72,8 +72,8 @@ func (in Input) setFacts(v *View, last *record.Plan) rules.SetFacts {
 	return f
 }
 
-// shardsLostWith returns the shards that a plan gives a worker, except the shards that stayed with
-// their previous owner and so never reached that worker.
+// shardsLostWith returns the shards that plan p gives to the worker with this ID. It leaves out
+// shards that stayed with their previous owner, because they never reached the worker.
 func shardsLostWith(id uint64, c record.Content, p *record.Plan) (shards []int) {
 	for index, slots := range c.Locks {
 		stayed := len(slots) > 0 && len(slots[0].Data) > 0 && slots[0].Revision <= p.Revision
