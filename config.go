@@ -346,7 +346,7 @@ type Timing = membership.Timing
 // Messages configures the messages between nodes; see [Node.Request] and package transport. The
 // zero value suits most programs.
 type Messages struct {
-	// Off leaves the peer's message port to the program, for sockets of its own. Message calls
+	// Off leaves this node's message port to the program, for sockets of its own. Message calls
 	// then fail with [ErrNoMessages].
 	Off bool
 	// Clients names the programs outside the cluster that may connect to the message port. Each

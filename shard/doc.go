@@ -63,8 +63,9 @@
 // # Limits of the quarantine
 //
 // A shard that crashes its process is quarantined after five crashes at the earliest. Each crash
-// must come within 15 minutes of the previous one. On a single node, the limit is 30 s from the
-// shard's start. Other shards that are suspected of the crashes may have no owner meanwhile.
+// must come within 15 minutes of the previous one. If all workers are on one node, each crash must
+// instead come within 30 s of the shard's start. Other shards that are suspected of the crashes may
+// have no owner meanwhile.
 //
 // If workers also die for other reasons, as on spot machines, a shard is quarantined only if its
 // owners die clearly faster than other workers. Detecting that can take three times as many

@@ -372,7 +372,7 @@ func (m *localMember) own(p *part, lock lockView) {
 		parent = m.worker.ctx
 	}
 
-	m.moves.end(p) // the shard may have returned while it was moving away
+	m.moves.end(p) // this worker may have got the shard back before its move to another worker finished
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
 	p.started, p.since, p.hasTurn = time.Now(), record.Instant(max(lock.time, m.agreedTime())), true

@@ -33,8 +33,8 @@ type Standing struct {
 	HasLeader bool
 	Unsynced  bool          // the member's log, term or vote is not on disk yet
 	Response  time.Duration // see [Timer.Response]
-	Winnable  bool          // the member reaches a majority even without one rival
-	Hop       time.Duration // the scheduling delay of the member's fastest majority
+	Winnable  bool          // the reachable voters are a majority, even if one of them is a rival candidate
+	Hop       time.Duration // the scheduling delay within which a majority of the voters answers
 }
 
 // headStart returns how long one campaign can run before the next campaign begins.
