@@ -22,8 +22,8 @@ func (n *Node) Shards(name string, count int, options ...shard.Option) *shard.Se
 // Shards is [Node.Shards] for the client: its workers and their shards belong to its session, and
 // calls reach the workers through this node. Each call of Run is a separate worker, whichever of
 // the client's handles it uses. Run returns [ErrSessionEnded] when the session has ended. After
-// [Client.Close] Run returns [ErrClosed], and the shards that the worker had not drained stay owned
-// until the session ends.
+// [Client.Close], Run returns [ErrClosed]. Shards that the worker had not drained by then stay
+// owned until the session ends.
 func (c *Client) Shards(name string, count int, options ...shard.Option) *shard.Set {
 	return c.shards.ClientSet(c.remote.Queues(), name, count, options...)
 }

@@ -51,19 +51,19 @@ type Status struct {
 	// Sync describes the server that the list comes from, nil without one.
 	Sync *peers.SyncState `json:"-"`
 
-	// Alive is the number of members that are alive, including this node and members that are alive
-	// but unreachable from this node.
+	// Alive is the number of nodes that gossip considers alive, including this node. A node can be
+	// alive even if this node cannot reach it.
 	Alive int `json:"alive"`
-	// Observers is how many of the alive members are observers. Observers that have left or failed
+	// Observers is how many of the alive nodes are observers. Observers that have left or failed
 	// are not counted in any field.
 	Observers int `json:"observers,omitzero"`
-	// Leaving is the number of members that have announced that they are leaving.
+	// Leaving is the number of nodes that have announced that they are leaving.
 	Leaving int `json:"leaving"`
-	// Left is the number of members that have left on purpose.
+	// Left is the number of nodes that have left on purpose.
 	Left int `json:"left"`
-	// Failed is the number of members that have stopped answering.
+	// Failed is the number of nodes that have stopped answering.
 	Failed int `json:"failed"`
-	// Unreachable is the number of members that this node failed to reach at its last attempt.
+	// Unreachable is the number of nodes that this node failed to reach at its last attempt.
 	Unreachable int `json:"unreachable"`
 	// Missing are the listed peers that are not alive, sorted by PID.
 	Missing []MissingPeer `json:"missing"`

@@ -54,7 +54,8 @@ const (
 	TimelinePeer TimelineKind = kithtype.TimelinePeer
 	// TimelineNode means that a node has started, or has lost its state.
 	TimelineNode TimelineKind = kithtype.TimelineNode
-	// TimelineObservers sums up the observers that have joined, left or failed in half a minute.
+	// TimelineObservers means that observers have joined, left or failed. One event covers half a
+	// minute.
 	TimelineObservers TimelineKind = kithtype.TimelineObservers
 )
 

@@ -103,7 +103,7 @@ func (m *Mover) ReclaimAddress(ctx context.Context, host string) {
 	})
 }
 
-// retryMove calls attempt until it succeeds or ctx ends, and logs failures that last.
+// retryMove calls attempt() until it succeeds or ctx ends. It logs a warning if the failures go on.
 func (m *Mover) retryMove(ctx context.Context, attempt func() error) {
 	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 3 * time.Second}
 	for warnAt := time.Now().Add(2 * JoinTimeout); ; {
@@ -237,9 +237,10 @@ func (m *Mover) findAddressAlone(ctx context.Context, listed netip.Addr, own []n
 	return netip.Addr{}, errUnconfirmed // the next node that joins can be asked
 }
 
-// firstToJoin returns the first of ips that an address in Config.Join resolves to, with this node's
-// control port. If there is none, it returns the zero Addr and the error of a failed lookup, if
-// any. A name that does not exist is not an error.
+// firstToJoin resolves the addresses in Config.Join, and returns the first of ips that it finds
+// among the results. A result counts only if it has this node's control port. If nothing matches,
+// firstToJoin returns the zero Addr and the error of a failed lookup, if any. A name that does not
+// exist is not an error.
 func (m *Mover) firstToJoin(ctx context.Context, ips []netip.Addr) (netip.Addr, error) {
 	var failure error
 	for _, addr := range m.node.JoinAddrs {

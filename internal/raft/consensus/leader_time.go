@@ -18,10 +18,10 @@ import (
 //
 // The leader writes the time into each entry that it proposes. The state machine keeps the highest
 // time that it has applied, so its time never goes back. Between entries, each node keeps an
-// estimate (agreedClock in agreed_time.go): the last time that the node has heard, plus the time
-// that has passed since then on its own monotonic clock. A leader proposes its estimate, so a new
-// leader continues where the old one stopped. While keys have TTLs, an idle leader proposes entries
-// just to record the time (timeEntryDue).
+// estimate (agreedClock in agreed_time.go): the latest value that the node has received, plus the
+// time that has passed since then on its own monotonic clock. A leader proposes its estimate, so a
+// new leader continues where the old one stopped. While keys have TTLs, an idle leader proposes
+// entries just to record the time (timeEntryDue).
 //
 // Estimates can disagree after an outage. A node that has restarted resumes from the last time in
 // its log, while a node that kept running has counted the whole outage. Suppose that the restarted
@@ -44,15 +44,15 @@ import (
 //     a partition healed, and its old time would look like the time of a restarted leader.
 //   - adopt() follows the times that the leader states. A member begins to call it after applying
 //     an entry of that leader's term. Observers call it for each view from the leader. They get a
-//     view at each election and on each new connection. The first stated time of a term replaces
-//     the estimate. Each further stated time moves the estimate forward if the estimate is behind.
+//     view at each election and on each new connection. The first value that the leader states in a
+//     term replaces the estimate. Later values move the estimate forward if the estimate is behind.
 //
 // Two corrections keep the estimate close to the leader's:
 //
 //   - For late messages. A time that is behind the estimate has usually spent a while in transit.
 //     So update() and adopt() normally do not step back to that time, which would lengthen TTLs.
-//     The first stated time of a term can arrive late too. The next heartbeat then moves the
-//     estimate forward.
+//     The first value that the leader states in a term can arrive late too. The next heartbeat then
+//     moves the estimate forward.
 //   - For clock drift. This node's clock might run faster than the leader's. So update() steps back
 //     if the difference is small enough for drift to explain it. adopt() subtracts the possible
 //     drift whenever the leader states a time.
@@ -139,10 +139,11 @@ func (o *observer) takeLeaderTime(from uint64, v view) {
 // adopt takes the time that a leader has stated. It is called only after this node has begun to
 // apply that leader's entries.
 //
-// The first time of a term replaces the estimate, even if that is a step back. For each further
-// time, adopt subtracts the drift that is possible since the previous stated time, so that a fast
-// clock never gets ahead of the leader's. If the stated time is then ahead of the estimate, it
-// replaces the estimate. If it is behind, its message has arrived late, and the estimate stays.
+// The first value that the leader states in a term replaces the estimate, even if that is a step
+// back. For each later value, adopt first moves the estimate back by the drift that is possible
+// since the previous value. So a fast clock never gets ahead of the leader's. If the stated value
+// is then ahead of the estimate, it replaces the estimate. If the value is behind, its message has
+// arrived late, and the estimate stays.
 func (c *agreedClock) adopt(agreed, term uint64, clock time.Duration) {
 	if term != c.term {
 		*c = agreedClock{base: agreed, at: clock, heard: agreed, term: term}

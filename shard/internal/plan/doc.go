@@ -18,16 +18,17 @@
 //
 //  1. Without workers, no plan is due.
 //  2. If none of the workers is in the current plan, the set is starting. No plan is due until
-//     there are enough workers: the highest MinWorkers that any of them has set, or as many as the
-//     last plan had. If a worker is resuming after a lost session, this wait ends 5 s after that
-//     worker has joined.
+//     there are enough workers. The required number is the highest MinWorkers that any of them has
+//     set, but no more than the last plan had. If a worker is resuming after a lost session, this
+//     wait ends 5 s after that worker has joined.
 //  3. If a worker of the plan is gone or leaving, a plan is due at once.
 //  4. A plan is due 300 ms after the first new worker has joined, so that workers that start
 //     together cause one rebalance. Every plan includes all new workers, however recently they have
 //     joined.
-//  5. If a worker has changed its standing, its zone, or its report of trials, failed shards or
-//     slow loads, a plan is due 50 ms after the last plan, plus 30 µs for each shard. A worker that
-//     has just become the planner plans at once.
+//  5. If a worker has changed, a plan is due 50 ms after the last plan, plus 30 µs for each shard.
+//     The change can be in the worker's standing, in its zone, or in what it reports: trials,
+//     failed shards and slow loads. (A trial is one attempt that shows whether a worker or a shard
+//     has recovered.) A worker that has just become the planner plans at once.
 //  6. The plan's ledger records failed shards and the deaths of their owners. Nothing notifies the
 //     planner when such a shard has recovered, so the planner reviews the ledger periodically.
 //     While shards fail or are suspected of crashes, a review is due after 1 s, plus 150 µs for

@@ -20,8 +20,8 @@ const (
 	// blamed by chance. With a tenth of this value, a quarantine would take about one more crash.
 	maxChance = 1e-5
 
-	// minLife is the least time that is assumed between two deaths, because a planner may see both
-	// deaths at once.
+	// minLife is the shortest interval that is assumed between two deaths, because a planner may
+	// see both deaths at once.
 	minLife = time.Second
 )
 

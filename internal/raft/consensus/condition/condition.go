@@ -21,10 +21,10 @@
 // delay of this node or the voters. On a distant voter, the limit of Unfed is up to 6 s longer,
 // because replacing a leader takes longer over slow links.
 //
-// An overload is not a symptom. Its limit is 3 s plus eight times the scheduling delay. A node
-// reports an overload if its writes get results, but its queue has not been empty for that long. A
-// leader also reports an overload if it still commits entries, but its oldest proposal has waited
-// that long.
+// An overload is not a symptom. A node reports an overload if its writes get results, but its queue
+// has not been empty for too long. A leader also reports an overload if it still commits entries,
+// but its oldest proposal has waited too long. In both cases, "too long" means 3 s plus eight times
+// the scheduling delay.
 //
 // A node can detect all symptoms without an answer from another node, and even if its Raft loop
 // hangs. The leader's view of other members is in package verdict, which uses different terms.

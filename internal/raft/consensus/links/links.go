@@ -240,8 +240,8 @@ func (s *Monitor) surelyReaches(p *Link) bool {
 	return recent && s.hasFreshReport(p) && !s.isUnsure(p) && !p.report.Unsure && s.MayReach(p)
 }
 
-// Count returns the number of voters for which match is true. If this node votes, it is always
-// counted.
+// Count returns the number of voters for which match(link) is true. If this node votes, it is
+// always counted.
 func (s *Monitor) Count(match func(*Link) bool) (n int) {
 	for _, id := range s.roles.Voters {
 		if p := s.host.Link(id); id == s.id || p != nil && match(p) {
@@ -285,8 +285,8 @@ func (s *Monitor) Problem() string {
 	return lost
 }
 
-// OnTick advances the monitor to clock, the replica's time. It sends reports if they are due, and
-// returns true if it did.
+// OnTick advances the monitor. The argument clock is the current time by the replica's clock.
+// OnTick sends reports if they are due, and returns true if it did.
 func (s *Monitor) OnTick(clock time.Duration) bool {
 	elapsed := clock - s.ticked
 	s.now, s.ticked = s.now+min(elapsed, timeouts.Report), clock
