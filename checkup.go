@@ -22,9 +22,9 @@ type Checkup struct {
 	// which JSON omits, includes that time.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
 	// DiskRecovered reports that the disk is fast again, although SyncP99 is still high because of
-	// earlier fsyncs. A disk has recovered when no fsync has been slow for 20 s. If the disk has
-	// stalled three times or more, it must stay fast for three times the interval between the
-	// stalls, up to an hour. An idle node tests a slow disk with one small fsync every few seconds.
+	// earlier fsyncs. A disk has recovered when no fsync has been slow for 20 s. After three or
+	// more stalls, the disk must stay fast for longer: three times the interval between the stalls,
+	// up to an hour. An idle node tests a slow disk with one small fsync every few seconds.
 	DiskRecovered bool `json:"disk_recovered,omitempty"`
 
 	// Faults are the problems of this node itself, including every reason why it is not ready.
@@ -117,7 +117,7 @@ type PortCheckup struct {
 // Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
 // blocks for at most six seconds, or until ctx ends. Ports that have not answered by then count as
 // silent. If the disk hangs, Checkup waits three seconds for the disk, even after ctx has ended. In
-// a busy program, both limits grow with [ConsensusStatus].SchedulingDelay.
+// a busy program, both of these waits grow with [ConsensusStatus].SchedulingDelay.
 func (n *Node) Checkup(ctx context.Context) Checkup { return n.newCheckup(n.health.Checkup(ctx)) }
 
 // newCheckup converts c to the public type.
@@ -149,8 +149,9 @@ func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
 }
 
 // CheckPeers tries to reach the named peers or observers on each port, as [Node.Checkup] does. It
-// skips this node. It blocks until all checks are done or ctx ends. If a name is unknown, or ctx
-// ends before its check begins, the ports in the result for that name have an empty Address.
+// skips this node. It blocks until all checks are done or ctx ends. A name is not checked if it is
+// unknown, or if ctx ends before its turn. The ports in the result for such a name have an empty
+// Address.
 func (n *Node) CheckPeers(ctx context.Context, names ...string) []PeerCheckup {
 	return newPeerCheckups(n.health.CheckPeers(ctx, names))
 }

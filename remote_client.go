@@ -36,8 +36,8 @@ import (
 // context ends.
 //
 // A program in another process must stop using what it holds by a deadline, which it has to compute
-// itself. Start at the time at which the program sent the last successful renewal, add 99 % of the
-// TTL, and subtract the time that the program needs to stop.
+// itself. Take the moment at which the program sent the last successful renewal. Add 99 % of the
+// TTL, and subtract how long the program needs to stop.
 type Client struct {
 	id      string
 	ttl     time.Duration
@@ -55,10 +55,10 @@ func (n *Node) Client(id string, ttl time.Duration) *Client {
 	return n.newClient(n.raft, id, max(ttl, 0))
 }
 
-// ClientInSession is like [Node.Client], but binds the client to one session, whose ID
-// [Client.Renew] has returned. Such a client never opens a session. Once that session has ended,
-// every call that would change something fails with [ErrSessionEnded] and the outcome [NotDone].
-// Reads still work.
+// ClientInSession is like [Node.Client], but binds the client to one session. Pass a session ID
+// from [Client.Renew]. Such a client never opens a session. Once that session has ended, every call
+// that would change something fails with [ErrSessionEnded] and the outcome [NotDone]. Reads still
+// work.
 //
 // For keys and for the client's own locks and members, the session is checked atomically with the
 // change. The check is not atomic for three kinds of changes: the named events of [Node.Event],
@@ -135,10 +135,10 @@ func (c *Client) Renew(ctx context.Context) (id uint64, ttl time.Duration, err e
 // ends. The error is [ErrSessionEnded] if there is no session.
 //
 // Before the session ends, its open handles must confirm that they have stopped. This applies only
-// to handles that have ever held a lock, a group position or a shard. A handle cannot confirm if
-// its node is cut off, or has ended without Leave or Retire. End then waits until the session times
-// out. If ctx ends during that wait, the session still times out, because it can no longer be
-// renewed.
+// to handles that have ever held a lock, a group position or a shard. A handle cannot confirm while
+// its node is cut off, or after its node has ended without Leave or Retire. End then waits until
+// the session times out. If ctx ends during that wait, the session still times out, because it can
+// no longer be renewed.
 func (c *Client) End(ctx context.Context) error {
 	const op = "end session"
 	if c.id == "" {

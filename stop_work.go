@@ -9,9 +9,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 )
 
-// maxHeadStart limits how long Leave waits for handlers before it stops the functions of Lead.
-// There must be a limit, because a handler may itself be waiting for such a function's context to
-// end.
+// maxHeadStart limits how long Leave waits for handlers before it stops the functions of
+// Group.Lead. There must be a limit, because a handler may itself be waiting for such a function's
+// context to end.
 const maxHeadStart = 2 * time.Second
 
 // workDrain is the part of Leave that waits for the program. Three kinds of work stop, in this
@@ -25,13 +25,13 @@ type workDrain struct {
 	removes bool          // the node is about to remove its entry, after which handlers cannot use the cluster
 
 	functions queue.Holders      // the functions of Lead that Leave waits for
-	handled   <-chan struct{}    // closed when the handlers have finished, or after giveUp
+	handled   <-chan struct{}    // closed when the handlers have finished, or after giveUp()
 	giveUp    context.CancelFunc // ends the wait for the handlers
 }
 
 // drainWork refuses new requests, and waits for handlers, functions and holders. ctx is the context
 // of Leave. After ctx has ended, the work gets a little more time; see workOvertime. If that is not
-// enough, drainWork returns the cause of ctx.
+// enough, drainWork returns context.Cause(ctx).
 func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes bool) error {
 	defer n.queues.FinishStop()
 	if n.running.Err() != nil {
@@ -97,8 +97,8 @@ func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
 }
 
 // awaitWithLocks waits for the functions and handlers while their locks are still valid. The locks
-// end at due.Add(-w.grace), and so does the wait for the functions. The wait for the handlers ends
-// at that moment or at the end of their own DrainTimeout, whichever is later.
+// end at due.Add(-w.grace), and so does the wait for the functions. The wait for the handlers lasts
+// at least as long, and at least until DrainTimeout has passed since w.began.
 func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	locksEnd := due.Add(-w.grace)
 	functions, cancel := w.until(ctx, locksEnd)
@@ -140,7 +140,7 @@ func (w workDrain) finish(ctx context.Context, due time.Time) {
 	w.awaitHandlers(ctx)
 	w.giveUp()
 	<-w.handled
-	w.node.messages.DrainRequests(ctx) // handles the last messages that the holders have sent
+	w.node.messages.DrainRequests(ctx) // handles messages that the holders sent as they stopped
 
 	if others := holders.Except(ctx); ctx.Err() != nil || len(others.Working()) > 0 {
 		w.node.logWork(slog.LevelWarn, "leaving before all work has stopped", others,
@@ -155,7 +155,7 @@ func (w workDrain) awaitHandlers(ctx context.Context) {
 	}
 }
 
-// until returns a child of ctx that ends at the deadline, or when the node begins to close.
+// until returns a child of ctx. The child ends at the deadline, or when the node begins to close.
 func (w workDrain) until(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	forget := context.AfterFunc(w.node.running, cancel)

@@ -57,8 +57,8 @@ type guard struct {
 	running sync.WaitGroup
 }
 
-// startGuard guards a request to an agent, until stop is called or ctx ends. It returns nil if the
-// request is not long-lived, or if there is neither another agent nor an OnStale function.
+// startGuard guards a request to an agent, until guard.stop is called or ctx ends. It returns nil
+// if the request is not long-lived, or if there is neither another agent nor an OnStale function.
 func (c *Client) startGuard(ctx context.Context, end context.CancelCauseFunc, to *agent, o *outage) *guard {
 	if o == nil || len(c.agents) == 1 && o.notify == nil {
 		return nil
@@ -82,8 +82,8 @@ func (c *Client) startGuard(ctx context.Context, end context.CancelCauseFunc, to
 	return g
 }
 
-// next waits for a notice or the next check, and returns why the agent is stale, or nil if the
-// agent is not stale.
+// next waits for a notice from the agent, or for the next check. It returns an error that says why
+// the agent is stale, or nil if the agent is not stale.
 func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error {
 	pause := guardInterval
 	if o.active {

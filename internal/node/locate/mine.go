@@ -14,8 +14,8 @@ import (
 //
 // While the node knows only its settings, it examines runs:
 //   - isNeighbour finds a run of another service: the configured label or key differs.
-//   - searchedAlike finds a run that probably is this node's: it searched the same places, and had
-//     no other name.
+//   - searchedAlike finds a run that probably is this node's: it searched the same places, and its
+//     name does not differ from the configured one.
 //
 // In addition to [Compare], these examine a peers file:
 //   - contradicts finds the file of another service: the configured label or key differs.
@@ -69,8 +69,8 @@ func (f Facts) hasMoved(r Run, path string) bool {
 }
 
 // judge says whether the valid peers file at path describes this node's cluster, for a node whose
-// list comes from a server. The cases go from the strongest evidence to the weakest. answer is the
-// server's list, or nil until the server has answered.
+// list comes from a server. The cases go from the strongest evidence to the weakest. The argument
+// answer is the server's list, or nil until the server has answered.
 func (f Facts) judge(path string, answer *peers.Peers) Verdict {
 	list, known := f.Files[path].List, f.knownLists()
 	same := func(own *peers.Peers) bool { return Compare(list, own) == Mine }
@@ -128,11 +128,11 @@ func (f Facts) hadPort(r Run, self statedir.Node) bool {
 	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.isInUse(r.Dir)
 }
 
-// continues reports whether this node is the owner that a state directory records. The argument
-// former describes that owner. The node must have the owner's address, and one of these must be
-// true:
+// continues reports whether a state directory belongs to this node. The argument former is the
+// owner that is recorded in the directory. The node must have the owner's address, and one of these
+// must be true:
 //   - The node has the owner's key.
-//   - Their lists come from the same source, and their keys do not conflict.
+//   - The node and the owner get their lists from the same source, and their keys do not conflict.
 func continues(former statedir.Node, d Decision) bool {
 	self := d.Owner
 	sameSource := agree(former.Peers, self.Peers) || agree(former.Server, self.Server)

@@ -92,9 +92,9 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from, to netip.Addr, 
 }
 
 // template returns this node's own entry, or nil if this node was removed. A joining node gets its
-// default ports from that entry. If it runs on the same machine, it also gets its address from
-// there. An observer's ports are arbitrary, so on an observer the entry has the ports of the first
-// peer.
+// default ports from that entry. If the joining node runs on the same machine, it also gets its
+// address from that entry. An observer's ports are arbitrary, so on an observer the entry has the
+// ports of the first peer.
 func (n *Node) template() *peers.Peer {
 	list := n.cfg.Peers()
 	if !n.cfg.Observer {
@@ -164,10 +164,10 @@ func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, e
 	return true, err
 }
 
-// confirmListed sets wasListed if the agreed list contains this node after a linearizable read. The
-// read is needed because the node's previous run may have proposed its own removal. Such a removal
-// can still be committed during this run, but not after the read. confirmListed blocks until the
-// read succeeds or the replica ends.
+// confirmListed does a linearizable read, and then sets wasListed if the agreed list contains this
+// node. The read is needed because the node's previous run may have proposed its own removal. Such
+// a removal can still be committed during this run, but not after the read. confirmListed blocks
+// until the read succeeds or the replica ends.
 func (n *Node) confirmListed(replica *consensus.Replica) {
 	ctx, backoff := replica.Context(), retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
 	for replica.Barrier(ctx) != nil {

@@ -1,6 +1,7 @@
 // Package consensus replicates the state machine with etcd's Raft library. It gives Raft a log on
-// disk and connections to the other members, and the rest of kith a few calls: [Replica.Propose],
-// [Replica.Barrier], [Replica.View], [Replica.Session] and [Replica.ClientSession].
+// disk and connections to the other members. To the rest of kith it offers a few calls:
+// [Replica.Propose], [Replica.Barrier], [Replica.View], [Replica.Session] and
+// [Replica.ClientSession].
 //
 // # The path of a write
 //
@@ -22,9 +23,9 @@
 // goroutine. Goroutines put work into the inbox, and a pass of the loop processes all of that work
 // while holding raftMu. A goroutine that has just read a frame, finished a write or seen a tick
 // runs the pass itself, unless a pass is already running (core.tryProcess). Two background
-// goroutines run the remaining passes. These two also write to the disk, one at a time and without
-// holding raftMu. Where comments say that something belongs to the Raft loop, they mean the
-// goroutine that holds raftMu.
+// goroutines run the remaining passes. These two also write to the disk, but never both at once,
+// and without holding raftMu. Where comments say that something belongs to the Raft loop, they mean
+// the goroutine that holds raftMu.
 //
 // The mutex core.mu lets other goroutines read the state machine. A goroutine that changes the
 // state machine locks raftMu first, and then core.mu. The inbox, proposals, reads and sessions each
@@ -75,8 +76,8 @@
 // changes, and when no result arrives in time. The state machine applies each command only once
 // (S8). Raft does not forward proposals (S7): nodes send batches to the leader, which combines the
 // batches of all nodes into entries. The leader adds the facts that no other node is allowed to
-// decide: its term, the time that all nodes use for the entry (leader_time.go), and the sessions
-// that end.
+// decide: its term, the timestamp that all nodes use for the entry (leader_time.go), and the
+// sessions that end.
 //
 // # Reads
 //
@@ -133,9 +134,9 @@
 //   - Nodes do not relay Raft's messages. So a learner or observer that cannot reach the leader
 //     stays out of service. A voter that cannot reach the leader also stays out of service, unless
 //     another leader would reach more voters.
-//   - A node must receive the writes that it has missed before its own writes return. On a link
-//     with little bandwidth, the node's session can end meanwhile. A leader with such links is not
-//     replaced while its entries keep arriving at the followers.
+//   - A node's own writes complete only after it has received the writes that it has missed. On a
+//     link with little bandwidth, the node's session can end meanwhile. A leader with such links is
+//     not replaced while its entries keep arriving at the followers.
 //   - After two recent moves of leadership, further moves wait; see package handover.
 //   - If a node's writes do not reach the leader, its locks pass to other nodes after an extra
 //     delay. That delay is one second for each 64 KiB in the node's largest batch.

@@ -94,8 +94,8 @@ func locate(c record.Content, a assigner, before *record.Plan) (holders []int, c
 	return holders, current
 }
 
-// trials returns, for each worker, the shard of its ongoing trial, or the constant none. p may be
-// nil.
+// trials returns, for each worker, the shard that the worker is trying in order to show that it has
+// recovered. The value is the constant none if the worker has no such trial. p may be nil.
 func trials(p *record.Plan, workers []candidate) []int {
 	tries := slices.Repeat([]int{none}, len(workers))
 	for i, c := range workers {

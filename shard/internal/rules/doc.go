@@ -18,8 +18,8 @@
 //
 // # A worker whose shards fail
 //
-// A shard that fails is kept away from that worker for 10 s. The time doubles with each consecutive
-// failure, up to 2 minutes.
+// A shard that fails on a worker is kept away from that worker for 10 s. This period doubles with
+// each consecutive failure, up to 2 minutes.
 //
 // The failure is also a strike against the worker, unless the shard is to blame. The shard is to
 // blame if it is in quarantine, or has also failed on another worker that serves. If the shard
@@ -32,8 +32,8 @@
 // A failing worker pauses, and then asks for a trial, unless one of its shards is loading slowly.
 // The pause is 250 ms, and doubles with each failed trial, up to a minute. The pause also lasts at
 // least ten times as long as the failed load took, up to an hour. While no other worker is good,
-// the fault counts as shared: there are no pauses and no trials, and the worker forgets its earlier
-// pauses and comparisons with other workers.
+// the fault counts as shared, and there are no pauses and no trials. The worker then also forgets
+// its earlier pauses, and its comparisons with other workers.
 //
 // The node of a failing worker becomes unready when two things are true: the worker has had a
 // pause, and a shard that failed on it runs well on another worker. There are three exceptions, in
@@ -49,8 +49,7 @@
 // with each good worker on which the shard has not failed. Such a worker is faster if it has loaded
 // the same shard in a tenth of the time that this load has taken so far. A worker that has a slow
 // load itself is never faster. A worker of release 0.5.0 reports only the duration of its slowest
-// load. If that worker serves, the comparison uses this duration, or 10 s if the duration is
-// shorter.
+// load. If that worker serves, the comparison uses this duration, but at least 10 s.
 //
 // The load is canceled if one of the compared workers has room for the shard, and either
 //
@@ -64,7 +63,7 @@
 //
 // # A shard whose owners die
 //
-// The loss of a worker counts as a death, unless the worker returns. If a set has three or more
+// The loss of a worker counts as a death, unless the worker comes back. If a set has three or more
 // workers and loses all of them at once, these losses do not count either. A death normally counts
 // against all shards of the worker. A shard then passes through three stages:
 //
@@ -82,9 +81,9 @@
 // shards that already have a death or are quarantined. If the worker's only suspect is a
 // quarantined shard on trial, the death counts against no other shard.
 //
-// A shard is cleared of its deaths when it has run long enough: twice as long as it lasted before
-// either of its last two deaths. That time is at least 5 s, and at most 15 minutes, or 30 s on a
-// single node. After only one death, the shard needs the maximum.
+// A shard is cleared of its deaths when it has run long enough. It must run twice as long as it
+// lasted before either of its last two deaths. The required time is at least 5 s, and at most 15
+// minutes, or 30 s on a single node. After only one death, the shard needs the maximum.
 //
 // A shard that is returning errors cannot run that long. If other shards return errors too, the
 // shard is cleared at once. Otherwise it is cleared after a wait that begins at its last death. The
@@ -93,17 +92,17 @@
 // # A shard that returns errors
 //
 // Errors count against a shard only while there is a healthy shard to compare it with. The healthy
-// shard must have run for 2 s without a failure. When it started matters only if a second shard has
-// begun to fail within 10 minutes of the failing shard. In that case, the healthy shard must have
-// started no earlier than 2 s before the failing shard's first error.
+// shard must have run for 2 s without a failure. The healthy shard's start time matters only if a
+// second shard has begun to fail within 10 minutes of the failing shard. In that case, the healthy
+// shard must have started no earlier than 2 s before the failing shard's first error.
 //
 // No error counts while more than half of the shards fail, or while 32 shards fail. An error on a
 // failing worker counts only if that worker has served before, and no good worker has room.
 //
-// A shard is quarantined after three errors that count. The last of these attempts must begin at
-// least 30 s after the comparison with a healthy shard began. The shard must have failed on two
-// workers, unless the set has only one. The shard's errors are forgotten when it has run for twice
-// as long as its longest failed attempt, and for at least 5 s.
+// A shard is quarantined after three errors that count. The attempt that ends in the last of these
+// errors must begin at least 30 s after the comparison with a healthy shard began. The shard must
+// have failed on two workers, unless the set has only one. The shard's errors are forgotten when it
+// has run for twice as long as its longest failed attempt, and for at least 5 s.
 //
 // A failure may also mean that no shard can start, for example because a database is down. A shard
 // that moves might then fail on its new worker. So all moves are suspended while a shard has failed
@@ -123,7 +122,8 @@
 // as long as the shard took to fail, and at least 5 s.
 //
 // Shards that were quarantined only for errors get extra trials. When a worker joins, these shards
-// are tried on the new worker, because it may run a fixed version. When any quarantined shard
-// recovers, they are all tried together, on the worker that was chosen for the recovered shard's
-// trial. If that worker dies, the shards pause for 15 s, and are then tried one at a time again.
+// are tried on the new worker, because it may run a version in which the bug is fixed. When any
+// quarantined shard recovers, they are all tried together, on the worker that was chosen for the
+// recovered shard's trial. If that worker dies, the shards pause for 15 s, and are then tried one
+// at a time again.
 package rules

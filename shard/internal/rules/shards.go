@@ -19,13 +19,13 @@ const (
 
 	// A shard is cleared when it has run twice as long as it took to fail, and at least
 	// minClearing. Suspects may have to take turns: one waits without an owner while others run. A
-	// suspect waits only if a run of at most maxTurn would clear it. maxTurn is also the longest
-	// time that a trial delays the next trial.
+	// suspect waits only if a run of at most maxTurn would clear it. maxTurn also limits how long
+	// the trial of one quarantined shard delays the trial of the next.
 	minClearing, maxTurn = 5 * time.Second, time.Minute
 
-	// failingTime is how long a shard must keep failing, after another shard has started well,
-	// before it is quarantined. If only one shard returns errors, the deaths of its owners also
-	// count against it for at least failingTime.
+	// failingTime is how long a shard must keep failing before it is quarantined. That period
+	// begins after another shard has started well. The constant has a second use: if only one shard
+	// returns errors, the deaths of its owners count against it for at least failingTime.
 	failingTime = 30 * time.Second
 	// startSlack is how far apart two shards may start and still be compared.
 	startSlack = 2 * time.Second
@@ -92,8 +92,8 @@ func (j *shardJudge) open(index int, began record.Instant) *record.Trouble {
 	return j.Ledger.Find(index)
 }
 
-// countErrors adds the failures that the workers report to the ledger. Several calls of JudgeShards
-// see the same failure in those reports, and it must count only once.
+// countErrors reads the workers' reports, and adds their failures to the ledger. Several calls of
+// JudgeShards see the same failure in those reports, and it must count only once.
 func (j *shardJudge) countErrors() {
 	for _, w := range j.Workers {
 		for _, a := range w.Recent {
@@ -208,8 +208,8 @@ func (j *shardJudge) hasRun(index int, d time.Duration) bool {
 //
 // A shard that returns errors cannot run long enough to be cleared of its deaths. If other shards
 // return errors too, as when a database is down, the shard is cleared at once. If it is the only
-// shard with errors, its next attempt may kill the owner again. So its deaths count for as long as
-// it would have to run, and at least failingTime.
+// shard with errors, its next attempt may kill the owner again. So its deaths keep counting for the
+// time that it would have to run to be cleared, and for at least failingTime.
 func (j *shardJudge) clearShards() {
 	var cleared record.Bitmap
 	severalFail := len(slices.Collect(j.failed.All())) > 1
@@ -246,9 +246,10 @@ func (j *shardJudge) clearShards() {
 	}
 }
 
-// beginTrial starts the trial of the quarantined shard that has been due longest, unless another
-// trial began less than maxTurn ago. A newly joined worker may run a fixed version, so each shard
-// that has killed no worker becomes due for a trial on the new worker.
+// beginTrial starts the trial of the quarantined shard that has been due longest. It starts none if
+// another trial began less than maxTurn ago. A newly joined worker may run a version in which the
+// bug is fixed. So each quarantined shard becomes due for a trial on that worker, unless the shard
+// has killed a worker.
 func (j *shardJudge) beginTrial() {
 	var next *record.Quarantine
 	busy, newest := false, j.newestWorker()

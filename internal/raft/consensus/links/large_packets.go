@@ -53,8 +53,8 @@ func (s *Monitor) retryBlocked() {
 	}
 }
 
-// Probe checks on a new connection whether large packets reach a member. It does nothing while a
-// probe is under way, or during the pause after a probe.
+// Probe uses a new connection to check whether large packets reach a member. It does nothing while
+// a probe is under way, or during the pause after a probe.
 func (s *Monitor) Probe(p *Link) {
 	if !p.probing && s.now >= p.nextProbe && !mutation.Bug(mutation.TrustHeartbeats) {
 		s.beginProbe(p)
@@ -110,8 +110,8 @@ func (s *Monitor) isUnsure(p *Link) bool {
 	return p.probing && (p.nextProbe == 0 || s.now-p.nextProbe > passedPause)
 }
 
-// ProbeLead returns how much earlier than the other voters this node may have found a blocked link.
-// The others probe their own links only after this node's report has arrived.
+// ProbeLead returns how far this node may be ahead of the other voters in finding a blocked link.
+// It can be ahead because the others probe their own links only after its report has arrived.
 func (s *Monitor) ProbeLead() time.Duration {
 	if len(s.blockedVoters()) == 0 {
 		return 0
