@@ -101,8 +101,8 @@ type Config struct {
 	JoinPort uint16
 	// Advertise is the IP address or host name at which other nodes reach this one, as behind NAT.
 	// It does not change where the node listens. HOST:PORT also sets the control port, instead of
-	// JoinPort. By default, a node that joins has the address from which the admitting member sees
-	// it connect, and an observer has the address from which it connects.
+	// JoinPort. By default, a node that joins gets the source address of its connection, as the
+	// admitting member sees it. An observer gets the address from which it connects.
 	//
 	// A node with a peers list needs no Advertise. If Advertise is set anyway, the node uses the
 	// value to find its entry, or treats it as the address to which the entry's host name resolves.
@@ -259,9 +259,10 @@ type Config struct {
 
 	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it. 0
 	// means the maximum, [DefaultElectionTimeout], 500 ms. The timeout grows automatically while
-	// the voters answer slowly. The minimum is [MinElectionTimeout], 100 ms. The minimum makes the
-	// default SessionTTL one second, and suits clusters whose round trips and fsyncs take a few
-	// milliseconds. After a late heartbeat, a node uses the default timeout for 10 s.
+	// the voters answer slowly, even beyond that maximum. The minimum is [MinElectionTimeout],
+	// 100 ms. The minimum makes the default SessionTTL one second, and suits clusters whose round
+	// trips and fsyncs take a few milliseconds. After a late heartbeat, a node uses the default
+	// timeout for 10 s.
 	//
 	// Set the same value on all nodes, observers too. Different values are safe, but they put short
 	// sessions at risk. A session is short if its TTL is less than eight times the voters'
@@ -280,8 +281,8 @@ type Config struct {
 	// node or on a voter. The node then keeps its locks, but a takeover after a silent failure
 	// takes longer. A crash is still detected at once.
 	//
-	// 0 means [DefaultLongestSessionTTL], one minute, or no stretching if SessionTTL or ElectionTimeout
-	// is set. Other values are between the SessionTTL and [MaxSessionTTL].
+	// 0 means [DefaultLongestSessionTTL], one minute. But if SessionTTL or ElectionTimeout is set,
+	// 0 means no stretching. Other values are between the SessionTTL and [MaxSessionTTL].
 	//
 	// A node that lags behind keeps its locks, with two exceptions. It loses them if it learns of a
 	// grant or a revocation more than a TTL late. It also loses them if its writes do not reach the

@@ -168,8 +168,8 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		}
 	}
 
-	// gossip.Start waits until it reaches a member, but all addresses in the list may be outdated. So
-	// look for members at the addresses in Config.Join meanwhile.
+	// gossip.Start waits for an answer from another node, but all addresses in the list may be
+	// outdated. So also look for members at the addresses in Config.Join while it waits.
 	waiting, stop := context.WithCancel(n.running)
 	defer stop()
 	n.wg.Go(func() { n.raft.Survey(waiting) })

@@ -32,8 +32,8 @@
 // Shards are spread in proportion to the workers' weights, with the fewest moves. The result can be
 // uneven while shards fail or are stuck. Workers that fail, keep restarting, are drained or are
 // full can also make it uneven. Two cases can cause a few extra moves: unequal weights, and small
-// sets. A set is small if it has fewer than two shards per worker, and the nodes run four sets or
-// more.
+// sets. A set counts as small only if the nodes run four sets or more. It must also have fewer than
+// two shards per worker.
 //
 // Successors are chosen so that the shards stay balanced after the loss of one worker or zone.
 // Within that rule, they are spread by weight. So if only a few workers have less than their share,
@@ -78,14 +78,14 @@
 // each, the mistake occurs in up to a tenth of the runs. It occurs more often if another shard
 // really does crash its owners.
 //
-// Crashes do not count if a set has three or more workers and loses all of them at once. If a shard
-// returns errors and other shards do too, crashes do not count against it either. If several shards
-// begin to fail together, and no other shard starts successfully meanwhile, kith assumes a fault
-// that all workers share.
+// Crashes do not count if a set has three or more workers and loses all of them at once. Nor do
+// they count against a shard that is one of several shards whose functions return errors. If
+// several shards begin to fail together, and no other shard starts successfully meanwhile, kith
+// assumes a fault that all workers share.
 //
-// An owner that has only lost its session counts as crashed until it returns. The reason is that a
-// shard can first stall its owner's process, and crash it only later. The session then ends before
-// the crash.
+// An owner that has only lost its session counts as crashed until it rejoins the set. The reason is
+// that a shard can first stall its owner's process, and crash it only later. The session then ends
+// before the crash.
 //
 // # Two signals
 //

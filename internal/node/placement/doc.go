@@ -31,8 +31,9 @@
 //
 // The first rule that applies gives the verdict:
 //
-//  1. Stay, if the node already has that address, or was removed while it ran. No address changes.
-//     A node that only changes its name also gets Stay, and its entry gets the new name.
+//  1. Stay, if the node already has the address that it asks for, or was removed while it ran. All
+//     addresses stay as they are. A node that only changes its name also gets Stay, and its entry
+//     gets the new name.
 //  2. Clone, if a probe finds another process at the node's own entry. The node is refused.
 //  3. List, if there is no occupant. The node gets the address.
 //  4. Refuse, if the node is new and the request does not have KeepPort.

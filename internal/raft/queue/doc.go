@@ -12,8 +12,8 @@
 // Both continue until the cluster has answered, or until the session has ended. The end of a
 // session removes all of the session's slots.
 //
-// A slot's context ends before another slot can take its position (S11). The slot's context is a
-// child of the context of a lease: the period in which this node can rely on its session. The lease
-// ends before the cluster can end the session. The slot's context also ends when the slot is
-// revoked. A revoked slot stays in the queue until its holder leaves (S13).
+// A slot's context ends before another slot can take its position (S11). It is a child of the
+// lease's context. A lease is the period in which this node can rely on its session, and it ends
+// before the cluster can end the session. The slot's context also ends when the slot is revoked. A
+// revoked slot stays in the queue until its holder leaves (S13).
 package queue

@@ -25,7 +25,7 @@ type candidate struct {
 	failed   record.Bitmap         // shards that have failed on the worker
 	slow     record.Bitmap         // shards that the worker loads slowly
 	took     map[int]time.Duration // see record.FailureReport
-	lends    bool                  // its node is drained, so it needs a shard to stay in good standing
+	lends    bool                  // its node is drained, so trials must leave it one shard; see View.Standing
 }
 
 // equal reports whether nothing has changed that calls for a new plan.
@@ -56,16 +56,16 @@ func takers(set string, workers []candidate) []int {
 	return indexes
 }
 
-// assigner holds the input for an assignment, which assigner.run makes. Its fields refer to a
-// worker by an index into workers, or by the constant none.
+// assigner holds the input from which assigner.run makes an assignment. In its fields, a worker is
+// an index into assigner.workers. The constant none means no worker.
 type assigner struct {
 	workers []candidate
 	takers  []int
 	verdict rules.ShardVerdict
 
 	// holders[i] is the worker that holds the lock of shard i, unless the shard has failed on that
-	// worker. The field current has the two takers that are first in line for each shard; see the
-	// function locate.
+	// worker. For each shard, assigner.current has the first two takers in the lock's queue; see
+	// locate().
 	holders []int
 	current assignment
 
@@ -146,9 +146,9 @@ func unassigned(count int) assignment {
 	return assignment{slices.Repeat([]int{none}, count), slices.Repeat([]int{none}, count)}
 }
 
-// keepOnOthers assigns the shards that stay on workers other than takers. Failing and untried
-// workers keep the shards that they run or have for a trial, but only if some worker is in good
-// standing. Drained workers keep their shards while moves are unsafe; see a.fixed.
+// keepOnOthers assigns the shards that stay on workers other than takers. If some worker is in good
+// standing, failing and untried workers keep the shards that they run. They also keep their trial
+// shards in that case. Drained workers keep their shards while moves are unsafe; see a.fixed.
 func (a assigner) keepOnOthers(owners []int, healthy bool) {
 	keeps := map[record.Standing]bool{record.Failing: healthy, record.Untried: healthy, record.Drained: !healthy || a.verdict.Hold}
 	for i, holder := range a.holders {

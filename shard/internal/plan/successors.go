@@ -142,7 +142,9 @@ func (s *succession) gainsWithout(gone []int) (gains, tied []int, left int) {
 	for _, w := range gone {
 		others[w], lost = 0, lost+s.counts[w]
 	}
-	if s.spread { // the next plan would undo any other rounding
+	// If s.spread is set, each plan gives the larger shares to the first workers. Do the same here,
+	// or the next plan would move shards again.
+	if s.spread {
 		return s.gains(len(s.successors), others, s.counts), nil, 0
 	}
 

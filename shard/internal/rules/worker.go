@@ -10,21 +10,22 @@ import (
 )
 
 const (
-	// maxStrikes is how many different shards must fail in a row before a worker that has several
-	// shards is failing. It is also how many errors must count against a shard before the shard is
-	// quarantined.
+	// maxStrikes has two uses. A worker with several shards counts as failing after this many
+	// different shards have failed on it in a row. A shard is quarantined after this many errors
+	// have counted against it.
 	maxStrikes = 3
 
-	// The limits of History.Proof. A shard runs well when it has served twice as long as any failed
-	// shard on this worker had served.
+	// The limits of History.Proof, which is how long a shard must serve before it "runs well". That
+	// is twice the longest time that a shard has served on this worker before failing.
 	minProof, maxProof = 500 * time.Millisecond, 30 * time.Second
 
 	// maxHold is the longest time that calls wait for a shard on a failing worker to run well.
 	maxHold = 2 * time.Second
 
-	// The limits of the pause before a failing worker gets a trial. During a trial, calls to the
-	// shard wait until it has loaded, so trials with long loads must be rare. A pause therefore
-	// also lasts at least pausePerLoad times as long as the failed load took, up to maxLoadPause.
+	// The limits of the pause before a failing worker gets a trial. In a trial, the worker gets one
+	// shard, to test whether it can run shards again. Calls to that shard wait until it has loaded,
+	// so trials with long loads must be rare. A pause therefore also lasts at least pausePerLoad
+	// times as long as the failed load took, up to maxLoadPause.
 	minTrialPause, maxTrialPause = 250 * time.Millisecond, time.Minute
 	pausePerLoad, maxLoadPause   = 10, time.Hour
 
@@ -53,7 +54,7 @@ type History struct {
 	onset   time.Time
 	outdone bool // a shard that failed or was slow here has run well on another worker
 
-	pauses  int       // consecutive pauses before trials, while another worker was good
+	pauses  int       // consecutive pauses before trials; see History.HasPaused
 	trial   int       // numbers the trials
 	trialAt time.Time // when the pause ends
 
@@ -98,9 +99,9 @@ func (h *History) Judge(f Facts) (v WorkerVerdict) {
 	}
 	h.outdone = h.AwaitsComparison() && f.RunsElsewhere || h.outdone && h.failing && h.pauses > 0
 
-	// A worker that has never run a shard well becomes unready even if most workers are failing. It
-	// may run a broken release. Unready nodes stop the roll-out of that release, and must do so
-	// even if most workers have been updated.
+	// If most workers are failing, this worker normally stays ready. The exception is a worker that
+	// has never run a shard well, because it may run a broken release. Unready nodes stop the
+	// roll-out of that release, and must do so even if most workers have been updated.
 	v.Unready = h.outdone && !f.Runs && !f.Client && !(h.worked && f.mostFail())
 	v.Report, v.Changes = h.report(f)
 	return v
@@ -154,7 +155,7 @@ func (h *History) HasWorked() bool { return h.worked }
 func (h *History) IsFailing() bool { return h.failing }
 
 // HasPaused reports whether the worker has had to pause before a trial. Pauses count only while
-// another worker is good.
+// another worker is in good standing (record.Good).
 func (h *History) HasPaused() bool { return h.pauses > 0 }
 
 func (h *History) succeed(r Result) {

@@ -42,8 +42,8 @@ type Report struct {
 	// (handover.Links), and forgets them over time. MoveDebt is the time until the cluster has
 	// forgotten all of them, as far as the sender knows.
 	MoveDebt time.Duration
-	// Failed is the Raft ID of a member that has failed under this leader or an earlier leader, or
-	// 0. Record describes that member.
+	// Failed is the Raft ID of a member that has failed under this leader or an earlier leader.
+	// Record describes that member. If Failed is 0, the report names no such member.
 	Failed uint64
 	Record planner.Record
 
