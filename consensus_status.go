@@ -77,8 +77,8 @@ type ConsensusStatus struct {
 	// the cause. The other fields may still have their values from before the stall.
 	Stalled time.Duration `json:"stalled_ns,omitzero"`
 	// Behind is how long this node has known of committed entries that it has not applied, 0 if
-	// that is less than three seconds. The data that the node's local reads and watches return is
-	// at least that old.
+	// that is less than three seconds. Local reads and watches on this node return data that is at
+	// least that old.
 	Behind time.Duration `json:"behind_ns,omitzero"`
 	// WriteWait is how long writes through this node have been stuck: there is a leader, but none
 	// of them has been committed. It stays 0 for the first five seconds of the wait, or longer if

@@ -137,9 +137,9 @@ func (n *Node) apply(list *peers.Peers) error {
 //   - Another node has changed the same entry in the meantime.
 //   - The list contains too few of the current members, and so seems to belong to another cluster;
 //     see [peers.Peers.CheckOverlap].
-//   - The list removes most of the voters. The edit applies once those voters have stopped, or have
-//     been given a list with the same removal. [Node.EditPeers] makes such an edit without waiting
-//     for those voters.
+//   - The list removes most of the voters. The edit is then held back until those voters have
+//     stopped, or have been given a list with the same removal. [Node.EditPeers] makes such an edit
+//     without waiting for those voters.
 //
 // On an observer, SetPeers changes nothing: an observer uses its own list only to find members.
 //

@@ -39,9 +39,9 @@ import (
 // wait for those voters, as [Node.Ready] does. A cluster of one is ready when Start returns.
 //
 // In these cases Start waits longer:
-//   - With Config.Join, it waits until a member has added the node to the cluster's list. The limit
-//     is ten seconds, or a minute if DNS is slow or the members are busy. The limit grows beyond
-//     that while the members' programs keep all processors busy.
+//   - With Config.Join, it waits until a member has added the node to the cluster's list. It gives
+//     up after ten seconds, or after a minute if DNS is slow or the members are busy. It waits even
+//     longer while the members' programs keep all processors busy.
 //   - An observer waits until its cluster exists, as long as ctx allows.
 //   - A new node with Config.Expect waits for a member or for the expected nodes, as long as ctx
 //     allows. If a member has answered, a node with Config.Expect takes up to five more seconds to
@@ -52,10 +52,10 @@ import (
 //     former address, Start asks other members to dial both addresses. That takes up to three
 //     seconds.
 //
-// In the last case, the members may reach only the former address. The node then keeps advertising
-// it, and [Node.Status] reports that. Once the listed address works, the node moves to it without a
-// restart. If the listed address is on loopback, falling back to the former one requires listening
-// on all addresses. The node does that only if it has a key and no Config.Bind.
+// If those members can reach only the former address, the node keeps advertising that address, and
+// [Node.Status] reports this. Once the listed address works, the node moves to it without a
+// restart. If the listed address is on loopback, the node must listen on all addresses to keep the
+// former one. It listens on all addresses for this purpose only if it has a key and no Config.Bind.
 //
 // If a member's peers file is invalid, is missing or belongs to another user, the member starts
 // with the list of its last run, and reports the file in [Status].PeersError.
@@ -358,9 +358,10 @@ func (n *Node) upkeep(addresses upkeep.AddressFile) upkeep.Node {
 	}
 }
 
-// awaitReturn waits briefly until this node is a member again. A retired node that starts with its
-// former state must return as a new member, and its calls fail with ErrRemoved until then. The wait
-// is short, because a member has just answered the request to join, so the cluster works.
+// awaitReturn waits briefly until this node is a member again. A node that was removed from the
+// cluster may start with its former state. It must then be admitted as a new member, and its calls
+// fail with ErrRemoved until that is done. A short wait is enough: a member has just answered the
+// request to join, so the cluster works.
 func (n *Node) awaitReturn(ctx context.Context) {
 	ctx, cancel := n.late.WithTimeout(ctx, 5*time.Second, late.Handshake+2*late.Commit)
 	defer cancel()

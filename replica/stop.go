@@ -65,9 +65,9 @@ func (r *Replica) stop(started work, linger time.Duration) error {
 	return err
 }
 
-// finishAccepted waits for requests, the functions of Accept, and scheduled calls. It does not cut
-// off work that exceeds the StopTimeout, because Leave gives handlers more time, and ends forwarded
-// streams in an orderly way.
+// finishAccepted waits for requests, the functions of Accept, and scheduled calls. It stops waiting
+// after the StopTimeout, but does not cut off the remaining work. That is left to the later steps:
+// Leave gives handlers more time, and ends forwarded streams in an orderly way.
 func (r *Replica) finishAccepted(started work) {
 	r.endAccepting()
 	timeout := r.cfg.stopTimeout()

@@ -55,7 +55,8 @@ type Decision struct {
 	File Choice
 	// Copy is the preferred file for the local copy of a server's list.
 	Copy Choice
-	// Ignored is the peers file that the node would follow if it had no server. It may be Copy.
+	// Ignored is the peers file that the node would follow if it had no server. It may be the same
+	// file as Copy.
 	Ignored peerlist.File
 	// Searched are the paths at which the node has looked for a peers file. If a peers file appears
 	// at one, the node uses it after a restart.
@@ -194,7 +195,8 @@ func (f Facts) owner(d Decision, list *peers.Peers) statedir.Node {
 	return n
 }
 
-// ObserverRecord returns Owner with the present Key, which may be one of OtherKeys.
+// ObserverRecord returns a copy of d.Owner that refers to the key now in d.Key. That key may have
+// come from d.OtherKeys.
 func (d Decision) ObserverRecord() statedir.Node {
 	n := d.Owner
 	if n.Key = fingerprint(d.Key.Key); n.Record.KeyFile != "" {

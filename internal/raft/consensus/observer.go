@@ -294,8 +294,8 @@ func (o *observer) publish() {
 	o.setStatus(s)
 }
 
-// completeStatus implements role. An idle observer rarely ticks, so completeStatus adds the time
-// since the last tick to the agreed time.
+// completeStatus implements role. An idle observer rarely ticks, so s.AgreedTime may be out of
+// date. completeStatus advances it by the milliseconds that have passed since the last tick.
 func (o *observer) completeStatus(s *Status) {
 	s.AgreedTime += uint64(time.Since(s.Ticked) / time.Millisecond)
 }

@@ -50,15 +50,16 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 	return r
 }
 
-// suspectsAmong returns the given shards that are suspects or in quarantine.
+// suspectsAmong returns those of the given shards that are suspects or in quarantine. A suspect is
+// a shard whose owners have died often enough that it may be what kills them.
 func (j *shardJudge) suspectsAmong(shards []int) []int {
 	return slices.DeleteFunc(slices.Clone(shards), func(i int) bool { return !j.deathsOf(i).suspect && !j.Ledger.IsQuarantined(i) })
 }
 
-// skipOutage keeps an outage from counting as time that a shard took to kill its owner. An outage
-// is a period without workers, as after a loss of the quorum. The workers that have returned report
-// its length. skipOutage adds that length to the times of earlier deaths, and to the time at which
-// each lost worker last got a suspect.
+// skipOutage excludes an outage from the measure of how long a shard took to kill its owner. An
+// outage is a period without workers, as after a loss of the quorum. The workers that have joined
+// again report its length. skipOutage moves two kinds of timestamps forward by that length: when
+// each earlier death happened, and when each lost worker last got a suspect.
 func (j *shardJudge) skipOutage() {
 	var absences []time.Duration
 	for _, w := range j.Workers {
@@ -80,8 +81,8 @@ func (j *shardJudge) skipOutage() {
 	}
 }
 
-// countDeaths adds the lost workers to the ledger as deaths. A worker that has returned had only
-// lost its session, so its death is removed.
+// countDeaths adds the lost workers to the ledger as deaths. If a worker has joined again, it had
+// only lost its session, so its death is removed.
 func (j *shardJudge) countDeaths() {
 	lives := func(run uint64) bool {
 		return slices.ContainsFunc(j.Workers, func(w record.Worker) bool { return w.Run == run })

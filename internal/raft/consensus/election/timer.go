@@ -72,8 +72,8 @@ type Timer struct {
 	// redials means that a connection was lost, and no heartbeat has been measured after that loss.
 	// The next heartbeat takes up to three round trips longer.
 	redials bool
-	// The field since is when the leader was lost or when a member last reconnected, whichever is
-	// later.
+	// The field "since" holds the later of two moments: when the leader was lost, and when a member
+	// last reconnected.
 	since time.Duration
 
 	parts    int           // the progress towards raft's next tick, which is due at tickParts
@@ -91,7 +91,7 @@ func (t *Timer) Setting() time.Duration { return t.own }
 // of raft.
 func (t *Timer) Step() time.Duration { return t.own / timeouts.ElectionTicks }
 
-// RaftTicks returns the election timeout in raft's configuration.
+// RaftTicks returns the election timeout for raft's configuration, as a number of raft's ticks.
 func (t *Timer) RaftTicks() int { return int(timeouts.Election / t.Step()) }
 
 // Response returns how long a majority takes to answer the leader.

@@ -15,11 +15,12 @@
 //   - The node's disk hangs, or no entries arrive. Package condition calls these symptoms Hung and
 //     Unfed, and documents their time limits.
 //   - The node is 2 s late in applying the session's last grant or revocation of a lock. The leader
-//     names the revision of that change when it confirms a renewal, and the 2 s count from that
+//     names the revision of that change when it confirms a renewal. The 2 s are measured from that
 //     confirmation.
-//   - The node has lacked a committed entry for 2 s. The 2 s count from the moment at which the
-//     node learned of the commit, up to the last confirmation of a renewal. This rule replaces the
-//     previous rule if the leader runs 0.5.0 or earlier, because those releases name no revision.
+//   - The node has lacked a committed entry for 2 s. The measured period begins when the node
+//     learns of the commit, and ends at the latest confirmation of a renewal. This rule replaces
+//     the previous rule if the leader runs 0.5.0 or earlier, because those releases name no
+//     revision.
 //
 // # From delays to a TTL
 //
@@ -41,8 +42,8 @@
 //     stretches only its own session.
 //  4. Before each renewal, the node computes the TTL that it needs, by the formula below (ttlFor
 //     and renewIfDue).
-//  5. The node doubles the configured TTL until it reaches the needed TTL, up to Config.LongestTTL
-//     (the function fit).
+//  5. The node doubles the configured TTL until it reaches the needed TTL. The result is at most
+//     Config.LongestTTL. See fit().
 //  6. If the TTL must grow, the node proposes the longer TTL at once, and relies on it after the
 //     commit. When the node has not needed the longer TTL for 30 s, it renews with a shorter TTL.
 //     It proposes the shorter TTL only after all renewals with the longer TTL have expired
