@@ -11,10 +11,10 @@ import (
 )
 
 // Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
-// caller owns the slice. Nodes that have failed or left stay for up to six hours, so check their
-// Status. Observers are included only while they run. A new observer appears within seconds, even
-// if hundreds start at once. Members omits a peer that this node has not heard of during its
-// current run; [Node.Peers] has the nodes that should exist.
+// caller owns the slice. A node that has failed or left is still included for up to six hours, so
+// check its Status. Observers are an exception: they are included only while they run. A new
+// observer appears within seconds, even if hundreds start at once. Members omits a peer that this
+// node has not heard of during its current run; [Node.Peers] has the nodes that should exist.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows, as a series of views. The first view has the current
@@ -26,7 +26,7 @@ func (n *Node) WatchMembers(ctx context.Context) iter.Seq2[membership.View, erro
 	return translateViews(n.gossip.Watch(ctx))
 }
 
-// WatchTags is like [Node.WatchMembers], but also reports a member as [membership.Updated] when
+// WatchTags is like [Node.WatchMembers], but also reports a node as [membership.Updated] when
 // [Node.SetTags] has changed its tags. If tags change in quick succession, it may report only the
 // latest tags.
 func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] {
@@ -46,12 +46,12 @@ func (n *Node) SetTags(tags map[string]string) error {
 	return outcome.With("set tags", "", translateClosed(n.gossip.SetTags(tags)), NotDone)
 }
 
-// EstimateRTT returns the round trip between two members, as their network coordinates estimate it.
-// Either may be this node. It sends nothing and does not block. Estimates are rough for about the
-// first minute after a start.
+// EstimateRTT estimates the round-trip time between two nodes from their network coordinates. Either
+// node may be this one. EstimateRTT sends nothing and does not block. Estimates are rough for about
+// the first minute after a start.
 //
-// The error matches membership.ErrUnknownMember, or membership.ErrNoCoordinate for a member that
-// has left or failed, has just started, or runs release 0.3.0.
+// The error matches membership.ErrUnknownMember if gossip does not know one of the nodes. It matches
+// membership.ErrNoCoordinate if a node has left or failed, has just started, or runs release 0.3.0.
 func (n *Node) EstimateRTT(a, b string) (time.Duration, error) { return n.gossip.EstimateRTT(a, b) }
 
 func translateViews(views iter.Seq2[membership.View, error]) iter.Seq2[membership.View, error] {

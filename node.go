@@ -105,10 +105,10 @@ func (n *Node) Context() context.Context { return n.ctx }
 // Name returns this node's name.
 func (n *Node) Name() string { return n.endpoint.Self.Name }
 
-// Self returns a copy of this node's entry in the peers list, as it was when the node started.
-// Changes to the entry take effect when the node restarts; [Node.Status] reports them. The
-// exception is an IP address that the node has updated automatically: Self returns the new address
-// once the list has it.
+// Self returns a copy of this node's entry in the peers list, as it was when the node started. Only
+// the IP address can be newer: if the node has updated its address automatically, Self returns the
+// new address once the list has it. Other changes to the entry take effect when the node restarts;
+// [Node.Status] reports them.
 func (n *Node) Self() *peers.Peer { return n.endpoint.EntryAt(n.link.Addr().Addr(), n.list.Get()) }
 
 // Sys returns the replicated state, for other packages of this module such as httpapi. The result
@@ -154,9 +154,9 @@ func (n *Node) Services() *service.Registry { return n.services.Registry }
 // reason why the node has stopped taking part, such as [ErrClosed].
 //
 // To notice every loss of your ephemeral keys, call Session first, then write the keys, and start
-// over when the context ends. A call after the write could return a later session, which does not
-// own the keys. Give each node its own keys: writing a key that belongs to another node's session
-// moves the key to this node's session.
+// over when the context ends. If you call Session after the write, you may get a later session,
+// which does not own the keys. Give each node its own keys: writing a key that belongs to another
+// node's session moves the key to this node's session.
 //
 // Session returns the errors of [Node.Ready], and [ErrOverloaded]. It returns [ErrSessionEnded] if
 // the new session has ended already. Once [Node.Leave] has ended the session, the error is

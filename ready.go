@@ -18,10 +18,10 @@ var ErrNotReady = errors.New("kith: not ready")
 // program can wait for the cluster before it meets its conditions. RequireForReady panics if check
 // is nil.
 //
-// Each probe calls check() in a separate goroutine, but two calls never overlap. A call should
-// return within milliseconds. The probe fails if the call panics, or has not returned when the
-// probe ends. Close does not wait for the call. After a failure, the node also calls check() every
-// two seconds until it passes. Meanwhile, [Status].Findings shows the failure.
+// Each readiness probe calls check() in a separate goroutine, but two calls never overlap. A call
+// should return within milliseconds. The probe fails if the call panics, or is still running when
+// the probe ends. Close does not wait for the call. After a failure, the node also calls check()
+// every two seconds until check() returns nil. Meanwhile, [Status].Findings shows the failure.
 func (n *Node) RequireForReady(name string, check func() error) (remove func()) {
 	if check == nil {
 		panic("kith: RequireForReady " + name + ": check is nil")

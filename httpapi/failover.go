@@ -70,9 +70,9 @@ func commitError(writeWait time.Duration, diskFull bool) error {
 }
 
 // whileWritesCommit guards the write that adds a slot to the queue of a lock or group. The argument
-// member is the slot's name. The returned context ends if this agent cannot commit that write. A
-// request for a lock has no time limit, so the request would otherwise wait for ever. If the client
-// has no other agent, whileWritesCommit returns ctx unchanged.
+// member is the slot's name. The returned context ends if this agent cannot commit that write.
+// Without this guard, a request for a lock would then wait for ever, because it has no time limit.
+// If the client has no other agent, whileWritesCommit returns ctx unchanged.
 func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, member string) (context.Context, context.CancelFunc) {
 	if _, ok := leaderWithin(r); !ok {
 		return ctx, func() {}

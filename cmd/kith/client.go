@@ -35,8 +35,8 @@ type agentAddress struct {
 	dial, token string // arguments of [client.New]; token is "" or was read from tokenFile
 	caFile      string
 
-	// api and tokenFile are also passed to child processes. api is separate from dial because a
-	// child might not support unix sockets. tokenFile is "" if no token is known.
+	// api and tokenFile are also passed to child processes. The fields api and dial are separate
+	// because a child might not support unix sockets. tokenFile is "" if no token is known.
 	api, tokenFile string
 
 	own ownNode // zero unless the command has found the node by itself
@@ -107,8 +107,8 @@ func (a *app) agentAddress() (agentAddress, error) {
 	return found.throughSockets(filter(own, isPrimary))
 }
 
-// at fills in how to reach the given node, which is one of this user's nodes. If the user has
-// chosen a token, the command connects over TCP, because the unix socket ignores tokens.
+// at returns the address with which to reach the given node, one of this user's nodes. If the user
+// has chosen a token, the command connects over TCP, because the unix socket ignores tokens.
 func (a agentAddress) at(node ownNode) (_ agentAddress, err error) {
 	a.own, a.dial = node, "unix:"+node.Socket
 	a.api = cmp.Or(node.URL, a.dial)
@@ -215,8 +215,8 @@ func (a agentAddress) newClient() (*client.Client, error) {
 	return client.New(a.dial, a.token, options...)
 }
 
-// asksAgent adds the agent's flags to cmd, and makes cmd call the function do with a client for
-// that agent.
+// asksAgent adds to cmd the flags that choose an agent. When cmd runs, it creates a client c for
+// that agent, and calls do(ctx, c, args).
 func (a *app) asksAgent(cmd *cobra.Command, do func(context.Context, *client.Client, []string) error) *cobra.Command {
 	a.agentFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -48,9 +48,9 @@ func (r *Registrar) Place(ctx context.Context, request placement.Request) peerli
 	return reply
 }
 
-// decide calls placement.Decide with the current members and waiting requests, which can change
-// during a probe. It decides and records the request under one lock. So if two nodes swap their
-// addresses at the same moment, the second request finds the first.
+// decide calls placement.Decide. Each call reads the members and the waiting requests again, because
+// both can change during a probe. The decision is made and the request is recorded under one lock.
+// So if two nodes swap their addresses at the same moment, the second request finds the first.
 func (r *Registrar) decide(request placement.Request, facts placement.Facts) placement.Decision {
 	for _, m := range r.node.Cluster.Status().Members {
 		facts.Members = append(facts.Members, m.Name)

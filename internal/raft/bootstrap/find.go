@@ -45,7 +45,7 @@ func (r round) find() finding {
 	var trusted, contested []*claim
 	for _, c := range r.claims() {
 		if r.id.formerCluster != "" && r.id.formerCluster != c.clusterID {
-			continue // a node that has lost its state returns to its own cluster only
+			continue // a node that has lost its state rejoins only its own cluster
 		}
 		if c.clusterID == cmp.Or(r.id.formerCluster, r.joined) && len(c.members) > 0 {
 			f.note(c, doubt{})
@@ -223,8 +223,8 @@ func (r round) objections(unanswered []*claim) (all []Wait) {
 // If this node is the only voter, it also waits for these peers:
 //
 //   - A peer that is silent. That peer might be the voter of an existing cluster by now.
-//   - A peer whose list leads to another node with this node's name. That other node might be such
-//     a voter too.
+//   - A peer whose list has an address for this node's name at which another node answers. That
+//     other node might be such a voter too.
 func (r round) lastObjections() (all []Wait) {
 	errs := r.failures()
 	for _, name := range slices.Sorted(maps.Keys(errs)) {
@@ -262,9 +262,10 @@ func (r round) lastObjections() (all []Wait) {
 	return all
 }
 
-// yields reports whether this node, which has formed a cluster alone, must stop serving that
-// cluster (S1). It must stop if the node that has dialled it belongs to an older cluster that lists
-// this node. If the dialling node has answered this node's question, r contains the answer.
+// yields is called when this node has formed a cluster alone, and another node has dialled it. The
+// result says whether this node must stop serving its cluster (S1). It must stop if the other node
+// belongs to an older cluster that lists this node. If the other node has answered this node's
+// question about its cluster, r contains the answer.
 func (r round) yields(dial Event) bool {
 	claims := r.claims()
 	i := slices.IndexFunc(claims, func(c *claim) bool { return c.clusterID == dial.ClusterID && len(c.members) > 0 })

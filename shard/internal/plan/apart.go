@@ -21,9 +21,10 @@ func (l suspectLoad) admits(s rules.Suspect) bool {
 
 // assignSuspects chooses a worker for each shard that is suspected of crashing its owners.
 //
-// If the suspect is on trial in quarantine, assignSuspects sets owners[shard]. a.balance skips
-// shards that have an owner, so the suspect displaces no other shard. For any other suspect,
-// fixed[shard] is set. a.balance then counts the shard in the worker's share, but does not move it.
+// If the suspect is a quarantined shard that is being tried again, assignSuspects sets
+// owners[shard]. [assigner.balance] skips shards that have an owner, so this suspect displaces no
+// other shard. For all other suspects, assignSuspects sets only fixed[shard]. [assigner.balance]
+// counts such a shard in the worker's share, but does not move it.
 func (a assigner) assignSuspects(owners []int, fixed []bool) {
 	for _, s := range a.verdict.Suspects {
 		fixed[s.Index] = false

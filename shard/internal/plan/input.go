@@ -8,8 +8,9 @@ import (
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-// Input is what [Planner.Make] needs besides the decision. It contains all locks of the set, so the
-// caller collects it only when a plan is due.
+// Input is the data that [Planner.Make] needs in addition to a [Decision]. An Input is expensive to
+// collect, because it contains the lock of every shard. So the caller collects one only when a plan
+// is due.
 type Input struct {
 	record.Content
 	Set  string        // the name of the set

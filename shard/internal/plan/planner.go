@@ -35,7 +35,7 @@ const (
 
 // Planner is what the oldest worker remembers between two plans. The zero value has made no plan.
 type Planner struct {
-	settled *View // a view in which only a review of the ledger can become due; may be nil
+	settled *View // a view that needs no new plan until the ledger's next review; may be nil
 	blocked string
 
 	// These fields describe the last call of Make.
@@ -127,8 +127,8 @@ func (p *Planner) reviewAt(v *View) time.Time {
 // Make judges the shards, and returns the plan for a decision that is due. The returned time
 // replaces d.Wake.
 //
-// It returns the view's plan if a new plan would be the same, or if the input and the view have
-// different members. In the latter case, a plan stays due.
+// If a new plan would be the same as the view's plan, Make returns the view's plan. It also returns
+// that plan if the input and the view list different workers. In that case, a new plan is still due.
 func (p *Planner) Make(d Decision, in Input, now time.Time) (next *record.Plan, wake time.Time) {
 	v, workers := d.view, d.roster.all
 	if !in.hasMembersOf(v) {
@@ -146,7 +146,7 @@ func (p *Planner) Make(d Decision, in Input, now time.Time) (next *record.Plan, 
 		}
 
 		p.basis, p.verdict, p.blocked = workers, verdict, describeUnassigned(made)
-		d.waits = d.roster.admitsAt // only the new workers that the plan leaves out still wait
+		d.waits = d.roster.admitsAt // only new workers on flapping nodes are still waiting
 	}
 
 	if d.waits.IsZero() {

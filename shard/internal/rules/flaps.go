@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// flapMemory is how long the losses of a node are remembered after the latest loss.
+	// flapMemory is how long a node's count of lost workers is kept after the latest loss.
 	flapMemory = 5 * time.Minute
 	// The limits of the delay for a worker on a node that has lost two or more workers; see Delay.
 	minFlapDelay, maxFlapDelay = 2 * time.Second, time.Minute
@@ -29,9 +29,10 @@ func (f Flaps) Add(node string, now time.Time) {
 	f[node] = flap{losses: f[node].losses + 1, last: now}
 }
 
-// Delay returns how long a worker that joins on a node at this time must stay before it gets
-// shards: 0 after one loss, 2 s after the second, and then twice as long each time, up to a minute.
-// After five minutes without a loss, the delay is 0 again.
+// Delay returns how long a new worker on the node must wait before it gets shards. The argument
+// joined says when the worker joined. The delay is 0 after the node's first loss, and 2 s after the
+// second. Each further loss doubles it, up to a minute. After five minutes without a loss, the delay
+// is 0 again.
 func (f Flaps) Delay(node string, joined time.Time) time.Duration {
 	known := f[node]
 	if known.losses < 2 || joined.Sub(known.last) > flapMemory {

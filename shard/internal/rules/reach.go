@@ -10,9 +10,10 @@ import (
 const (
 	// probesToReport is how many checks must fail in a row before a node is reported.
 	probesToReport = 2
-	// probesToKeep is how many failed checks show that a node has been down for long, or keeps
-	// going down. After fewer failures, one successful check withdraws the report. Reports can make
-	// the planner move a node's shards, which a short outage should not cause.
+	// probesToKeep is the number of failed checks after which a node stays reported even if a check
+	// succeeds. Such a node has been down for long, or keeps going down. After fewer failures, one
+	// successful check withdraws the report. A report can make the planner move the node's shards,
+	// and a short outage should not cause such a move.
 	probesToKeep = 4
 	// probesToClear is how many checks must succeed in a row before the failures are forgotten.
 	probesToClear = 4
@@ -74,9 +75,11 @@ func (p *Probes) Add(targets []string, reached map[string]bool, others []Peer) {
 	p.nodes = nodes
 }
 
-// Report returns the nodes that this worker cannot call, sorted, and whether it can call no node. A
-// node is reported after two consecutive failed checks. One successful check withdraws the report.
-// After four failed checks, the report is withdrawn only after four consecutive successful checks.
+// Report returns the sorted names of the nodes that this worker cannot call. The result isolated is
+// true if the worker cannot call any node.
+//
+// A node is reported after two consecutive failed checks. If fewer than four checks have failed, one
+// successful check withdraws the report. Otherwise it takes four consecutive successful checks.
 func (p *Probes) Report() (unreached []string, isolated bool) {
 	for node, state := range p.nodes {
 		if state.isReported() {
@@ -91,8 +94,8 @@ func (p *Probes) Report() (unreached []string, isolated bool) {
 	return unreached, false
 }
 
-// ProbeTargets returns the nodes that a worker on the node self checks. It returns nil if the set
-// takes no calls.
+// ProbeTargets returns the nodes that a worker checks. The argument self names the worker's own
+// node. The result is nil if no worker of the set handles calls.
 func ProbeTargets(self string, workers []record.Worker) (targets []string) {
 	if !slices.ContainsFunc(workers, func(w record.Worker) bool { return w.Handles }) {
 		return nil

@@ -75,8 +75,8 @@ func (c *Campaign) Meet(self, rival Candidate) {
 }
 
 // Split is called after Meet if both candidates have voted for themselves. The better candidate
-// campaigns again, but only when neither candidate can win the current election any more. An
-// earlier campaign would depose the winner.
+// campaigns again. It first waits until neither candidate can still win the current election. If it
+// campaigned sooner, it could depose a winner of that election.
 func (c *Campaign) Split(s Standing) Plan {
 	if c.outranked {
 		return Plan{Wait: Never}

@@ -27,7 +27,7 @@ const (
 // rule describes one of the reasons in the package's documentation.
 type rule struct {
 	account Account
-	// better reports whether a voter would lead better.
+	// better(f, v) reports whether voter v would be a better leader than the current one.
 	better func(f *Facts, v *Voter) bool
 	// wait returns how long the voter must have been better before leadership moves. The Budget adds
 	// a delay that grows with the number of recent moves.
@@ -109,7 +109,7 @@ func cost(f *Facts, v *Voter) uint64 {
 	return timeouts.Ticks(late.RaftRound*(v.Delay+distance) + max(0, v.Sync))
 }
 
-// candidate is a voter that may take over. due means that its waiting time is over.
+// candidate is a voter that may take over. The field due is true once the voter's wait is over.
 type candidate struct {
 	*Voter
 	due bool
