@@ -66,9 +66,9 @@ func newAgreementStatus(raft *kithtype.ConsensusStatus) *AgreementStatus {
 	return s
 }
 
-// Broadcast sends a small message to all members that are alive, including this node. It does not
-// block. The message arrives at most once, and in any order. Errors are membership.ErrTooLarge,
-// membership.ErrReserved, [ErrClosed] and [ErrNoMessages].
+// Broadcast sends a small message to all nodes that are alive, including this node. It does not
+// block. Each message arrives at most once, and messages can arrive in any order. Errors are
+// membership.ErrTooLarge, membership.ErrReserved, [ErrClosed] and [ErrNoMessages].
 //
 // Deprecated: Use [Node.Publish], or [Node.Event] if no node may miss it.
 func (n *Node) Broadcast(name string, payload []byte) error {
@@ -84,8 +84,8 @@ func (n *Node) Broadcasts(ctx context.Context, name string) iter.Seq2[membership
 	return n.broadcasts.Broadcasts(ctx, name)
 }
 
-// Query asks all members that are alive, including this node, and streams their answers. The stream
-// ends without an error when all members have answered or declined, or when ctx ends. If ctx has no
+// Query asks all nodes that are alive, including this node, and streams their answers. The stream
+// ends without an error when all of them have answered or declined, or when ctx ends. If ctx has no
 // deadline, the stream ends after five seconds at the latest. If the query cannot be sent, the last
 // element is one of the errors of [Node.Broadcast].
 //

@@ -33,7 +33,7 @@ const (
 
 // These constants are the deadlines of the steps while the context of Leave has not ended. They
 // count from the end of the DrainTimeout. So if step 3 or 4 of Leave takes long, the later steps
-// have less time. Withdrawing the services can take one more second, and so can flushing the log.
+// have less time. Withdrawing the services can take one more second, and so can flushing the logger.
 // The total stays within the thirteen seconds that the comment of Leave states.
 const (
 	hopsLimit     = time.Second     // for the requests that package forward is relaying
@@ -61,8 +61,8 @@ const (
 //
 // Close first closes the message port and ends the contexts of handlers, whose replies are lost. If
 // the node holds a lock, owns a shard or leads a group, Close waits briefly for the handlers to
-// return. The limit is the session's grace, half a second by default. Then Close ends all other
-// contexts, stops Raft and closes the control port.
+// return. This wait lasts at most the session's grace, half a second by default. Then Close ends all
+// other contexts, stops Raft and closes the control port.
 //
 // Finally, Close waits until all handlers have returned, unless Leave has already stopped waiting
 // for them. Handlers must therefore not call Close. It waits at most one second for the logger. A
@@ -132,9 +132,9 @@ func (n *Node) Close() error {
 // context. Otherwise Leave waits the whole DrainTimeout for that function to return.
 func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 
-// Retire is [Node.Leave] for a node that will not return: it also removes the node from the peers
-// list of the whole cluster. If two peers remain, only one of them is a voter. A retired node that
-// is started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
+// Retire is [Node.Leave] for a node that is leaving for good: it also removes the node from the
+// peers list of the whole cluster. If two peers remain, only one of them is a voter. A retired node
+// that is started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
 //
 // Leave handles messages from [Node.Send] as late as its step 6. Their handlers may need the
 // cluster, which a removed node cannot use. So Retire finishes those messages in step 4. After that
@@ -294,7 +294,8 @@ func (e *ending) once(shutDown func()) {
 	<-e.closed
 }
 
-// end is Close with a cause, and without a grace for handlers: the node must stop at once.
+// The method end is like Close, but takes a cause. Handlers get no grace, because the node must
+// stop at once.
 func (n *Node) end(cause error) error {
 	n.shutDown(cause, 0)
 	n.awaitProgram(context.Background())
@@ -373,7 +374,7 @@ func (n *Node) joinProgram() {
 	}
 }
 
-// awaitProgram waits for joinProgram until ctx ends, and then closes the log.
+// awaitProgram waits for joinProgram until ctx ends, and then closes the logger.
 func (n *Node) awaitProgram(ctx context.Context) {
 	defer n.closeLog.Do(n.logs.Close)
 

@@ -117,8 +117,8 @@ func (r *Replica) Go(fn func(ctx context.Context) error) {
 // Accept adds work that comes from outside the cluster and needs the node, such as a gRPC server or
 // the consumer of a queue.
 //
-// The channel stop is closed during the replica's stop, after [Config].Linger has passed. fn should
-// then take no new work, finish the work that it has, and return. The node waits up to
+// When the replica stops, it waits for [Config].Linger, and then closes fn's channel. From then on,
+// fn should take no new work, finish the work that it has, and return. The node waits up to
 // [Config].StopTimeout for fn to return, and then leaves. ctx ends only after the node has left, so
 // pass ctx to the work. The result of fn is treated as [Replica.Go] describes.
 //

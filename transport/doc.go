@@ -35,8 +35,9 @@
 // # Peers
 //
 // [Messenger.Peer] returns a handle that stays valid while the peer restarts, moves to another address,
-// or leaves the list and returns. Calls wait for a connection as long as their context allows, or fail
-// at once with [FailFast]. [Peer.Status] returns the state of the connection.
+// or is removed from the list and added again. Calls wait for a connection as long as their context
+// allows. With the option [FailFast], they fail at once instead. [Peer.Status] returns the state of
+// the connection.
 //
 // # Fleets
 //

@@ -23,7 +23,8 @@ type constraints struct {
 
 	zones []string // the zone of each worker; "" if it has no zone
 
-	// If spread is true, the first workers get the larger shares, even if that causes a move.
+	// If c.spread is true, the choice of the shares to round up ignores the current owners, even if
+	// that causes a move. Among workers with equal shares, the first ones get the extra shards.
 	spread bool
 }
 

@@ -16,11 +16,13 @@ type roster struct {
 	members []record.Member
 	all     []candidate // the same workers, in the form that an assigner takes
 	kept    []candidate // the candidates that are also in the current plan
-	lost    bool        // the current plan has a worker that is not in members
+	lost    bool        // the current plan has a worker that is not in r.members
 
-	// Each of these times is zero if the worker that it refers to does not exist.
-	joinsAt  time.Time // when a plan is due for the first new worker in members
-	admitsAt time.Time // when the next worker on a flapping node has waited long enough to be included
+	// joinsAt is when a plan is due for the first new worker in r.members, or zero if none is new.
+	joinsAt time.Time
+	// A node is flapping if it keeps losing workers. A new worker on such a node must wait before it
+	// is included. admitsAt is when the next of these waits ends, or zero if no worker is waiting.
+	admitsAt time.Time
 }
 
 func newRoster(v *View, f Facts, now time.Time) (r roster) {

@@ -113,10 +113,10 @@ func withStandings(v View) *View {
 // Standing returns how the planner treats a worker. The result is the first of these that applies:
 // Drained, Unreachable, Failing, Untried, Good.
 //
-// A drain is postponed as long as undrained workers exist and none of them is in good standing.
-// This affects only workers whose shards run well. Such a worker does not count as Drained yet, and
-// keeps its shards. It lends shards to other workers for trials, which test whether those workers
-// have recovered. Then it takes the shards back.
+// A drain is postponed as long as undrained workers exist and none of them has the standing Good.
+// The drain of a worker is postponed only if its shards run well. Such a worker does not count as
+// Drained yet, and does not give its shards up. It only lends shards to other workers, to test
+// whether those workers have recovered. Then it takes the shards back.
 func (v *View) Standing(w record.Member) record.Standing {
 	switch {
 	case v.drained[w.Node] && !(v.drainWaits && w.Serves && w.Compares && !w.Failing):
@@ -150,15 +150,15 @@ func (v *View) Plan() *record.Plan { return v.plan }
 // IsPlanner reports whether this worker is the oldest.
 func (v *View) IsPlanner() bool { return v.Oldest().ID == v.self }
 
-// IsDrained reports whether a drain keeps shards from this worker.
+// IsDrained reports whether this worker has the standing Drained, and so gets no shards.
 func (v *View) IsDrained() bool { return v.isDrained }
 
 // IsUnreachable reports whether the other workers cannot call this worker's node.
 func (v *View) IsUnreachable() bool { return v.unreachable[v.node] }
 
-// PendingReports reports whether the members' latest reports of unreachable nodes have yet to take
-// effect. That is so if the reported nodes differ from those that the view treats as unreachable.
-// It also returns when the reported nodes last changed.
+// PendingReports returns true if the workers' latest reports of unreachable nodes are not in effect
+// yet. That is so if the reported nodes differ from those that the view treats as unreachable. It
+// also returns the time at which the set of reported nodes last changed.
 func (v *View) PendingReports() (since time.Time, ok bool) {
 	return v.reportedAt, !maps.Equal(v.reported, v.unreachable)
 }

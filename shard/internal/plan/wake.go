@@ -17,8 +17,8 @@ func Earliest(times ...time.Time) (first time.Time) {
 }
 
 // Extend returns the end of a time-out, extended by an allowance for nodes that are late because
-// they are busy (S22). If the result is after now, the time-out has not expired. The caller must
-// call Extend again at the returned time, because the allowance can change.
+// they are busy (S22). If the result is in the future, the time-out has not expired. The caller must
+// then call Extend again when that moment comes, because the allowance can change.
 func Extend(end time.Time, allowance time.Duration, now time.Time) time.Time {
 	if now.Before(end) {
 		return end
@@ -26,7 +26,7 @@ func Extend(end time.Time, allowance time.Duration, now time.Time) time.Time {
 	return Earliest(end.Add(allowance), now.Add(late.Recheck))
 }
 
-// upcoming returns t if that is after now, and otherwise the zero time.
+// upcoming returns t if t is in the future, and otherwise the zero time.
 func upcoming(t, now time.Time) time.Time {
 	if t.After(now) {
 		return t

@@ -16,7 +16,7 @@ type Facts struct {
 	Results       []Result              // since the last call, oldest first
 	Slow          map[int]time.Duration // how long each slow load has taken so far, by shard index
 	Runs          bool                  // the worker has a shard that runs well
-	RunsElsewhere bool                  // a shard of History.Comparison runs well on a good worker
+	RunsElsewhere bool                  // a shard from History.Comparison runs well on another worker in good standing
 	Others        []Peer                // the other workers that want shards
 	Ledger        record.Ledger         // from the plan that the worker follows
 }
@@ -29,9 +29,11 @@ type Result struct {
 	Loading time.Duration // from the start until the shard had loaded or failed
 	Served  time.Duration // from the end of the load until the failure; 0 if it has not loaded
 
-	Err   string // "" if the shard runs well
-	Hung  bool   // the shard has not loaded in time
-	Alone bool   // the worker has no other active shard or, if Hung, none that runs well
+	Err  string // "" if the shard runs well
+	Hung bool   // the shard has not loaded in time
+	// Alone is true if the worker has no other active shard. If Hung is true, only shards that run
+	// well count as active.
+	Alone bool
 }
 
 // Peer is another worker.
@@ -49,7 +51,7 @@ type SetFacts struct {
 
 	Shards  []ShardFacts    // by index
 	Workers []record.Worker // each with its Run
-	Vacant  []uint64        // the Run of each good worker that has room for another shard
+	Vacant  []uint64        // the Run of each worker in good standing that has room for another shard
 	Losses  []Loss          // since the last plan
 	Planned int             // the number of workers in the last plan
 	Retries map[int]uint64  // the revisions of the calls of Retry, by index
@@ -94,8 +96,9 @@ type ShardVerdict struct {
 	Hold bool
 }
 
-// Suspect is a shard that is suspected of killing its owners, or is on trial in quarantine. It runs
-// apart from other suspects.
+// Suspect is a shard that is suspected of killing its owners, or a quarantined shard on trial. A
+// trial is a single attempt that shows whether the shard has recovered. A suspect runs apart from
+// other suspects.
 type Suspect struct {
 	Index int
 	Limit int      // the most suspects that its worker may have, including this shard

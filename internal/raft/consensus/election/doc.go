@@ -18,18 +18,18 @@
 //   - A follower campaigns when it has not heard from the leader for a random time between T and
 //     2T, where T is the timeout plus three times the delay.
 //   - If sessions have short TTLs, the follower waits at most a third of the shortest TTL. It waits
-//     longer only if an election needs voters that are too slow for that limit. When the shortest
-//     TTL grows, followers use the new TTL 3 s after the change is committed. By then the session's
-//     holder has renewed with the new TTL.
+//     longer only if an election needs voters that cannot answer in so short a time. When the
+//     shortest TTL grows, followers use the new TTL 3 s after the change is committed. By then the
+//     session's holder has renewed with the new TTL.
 //   - A member without a leader waits like a follower, but the wait grows before each new campaign.
 //   - If the network loses a member's large packets, and another voter reaches a majority, the
 //     member waits up to 10 s before it campaigns. Package consensus implements this rule.
 //   - A member that is writing its vote does not time out before the write has finished.
-//   - When the leader is known to have crashed, the voters campaign in the order of their IDs, one
-//     response apart. Each tries up to 12 times.
-//   - After a split vote, the best candidate campaigns again after one response, also up to 12
-//     times. If other voters can still decide the election, the candidate waits at least three
-//     times the delay.
+//   - When the leader is known to have crashed, the voters campaign in the order of their IDs. Their
+//     campaigns start one response time apart. Each voter tries up to 12 times.
+//   - After a split vote, the candidate with the newest log campaigns again after one response
+//     time. With equal logs, the one with the lowest ID does. It also tries up to 12 times. If other
+//     voters can still decide the election, the candidate's wait is at least three times the delay.
 //
 // These waits ignore a busy leader's delay if the other voters can form a fast majority without the
 // leader. A majority is fast if its delay plus its fsync time is at most a quarter of the leader's

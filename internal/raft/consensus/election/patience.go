@@ -66,8 +66,8 @@ func (p *Patience) Forget(id uint64) { delete(p.activeUntil, id) }
 // may need its vote.
 func (p *Patience) Challenged() { p.spent = p.IsSilent() }
 
-// Resume ends the silence if a majority is active. If the silence ends, Resume returns the time by
-// which all sessions must be extended. Otherwise it returns 0.
+// Resume ends the silence if a majority is active. If the silence ends, Resume returns the duration
+// to add to the deadlines of all sessions. Otherwise it returns 0.
 func (p *Patience) Resume(v Voters, now time.Duration) (extension time.Duration) {
 	if p.IsSilent() && v.IsMajority(p.IsActive) {
 		extension = now - p.since + timeouts.Election
