@@ -10,7 +10,6 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,62 +26,6 @@ import (
 var ErrShrink = errors.New("the list shrank below half")
 
 const defaultInterval = time.Minute
-
-// SyncerConfig configures a [Syncer]. Only URL is required.
-type SyncerConfig struct {
-	URL    string // http or https
-	APIKey string // sent as X-Api-Key
-	// Token, if not empty, is sent as "Authorization: Bearer TOKEN", in place of a user and password in the URL.
-	// Like APIKey, it does not follow a redirect to another scheme, host or port. Errors do not contain it.
-	Token string
-	// APIKeySource and TokenSource name the settings for APIKey and Token, such as "$PEERS_SYNC_APIKEY". If they
-	// are set, errors mention them after the status 401 or 403 and, without any credential, after 400, 404 or 422.
-	APIKeySource string
-	TokenSource  string
-
-	// Interval is the time between two requests, give or take a tenth. After a failure the first retry comes after an
-	// eighth of it, and each further one after twice as long, up to four intervals, but not before the
-	// server's Retry-After, which counts up to an hour. 0 means one minute.
-	Interval time.Duration
-
-	// Path is the peers file, where the last good list is kept. FallbackDir is the directory for a file peers.json
-	// that is used where Path is empty or cannot be written. If both are empty nothing is kept.
-	Path        string
-	FallbackDir string
-	// Paths, if not nil, replaces Path and FallbackDir, for hosts where a file may belong to another
-	// cluster.
-	Paths PathChooser
-
-	// AllowShrink accepts a list with less than half the peers of the one before. It must still
-	// overlap with that one; see [Peers.CheckOverlap].
-	AllowShrink bool
-
-	// Client sends the requests, for example with a private CA or a client certificate. Nil means a
-	// client without idle connections that uses the proxy of the environment, which errors then name. The
-	// time limits of [Syncer.Once] and the rules for redirects of [SyncContext] apply in any case. The
-	// Syncer does not modify the client.
-	//
-	// After a redirect to another server, requests carry no cookie, no client certificate and no header
-	// from CheckRedirect. Such a redirect is refused if the transport may add credentials by itself: if
-	// it is not an [*http.Transport], or dials TLS with its own function.
-	Client *http.Client
-
-	Logger *slog.Logger // nil means no log
-}
-
-// PathChooser chooses the files for the copy of a server's list.
-type PathChooser interface {
-	// Paths returns the files that may hold the copy, the preferred one first. NewSyncer calls it
-	// with nil, and [Syncer.Once] with each valid answer until one is accepted. It must not change
-	// the answer or call the Syncer.
-	Paths(answer *Peers) []string
-}
-
-// firstAnswerChecker is the PathChooser of a node, which knows a list that is not among the copies.
-type firstAnswerChecker interface {
-	// CheckFirst returns why a valid answer is too short to be the first one, nil if it is not.
-	CheckFirst(answer *Peers) error
-}
 
 // SyncState describes the synchronization of a [Syncer].
 type SyncState struct {
