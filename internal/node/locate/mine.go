@@ -85,7 +85,10 @@ func (f Facts) judge(path string, answer *peers.Peers) Verdict {
 	case len(known) > 0:
 		return Foreign
 	case answer != nil && (f.IsListed(answer) || answer.CheckOverlap(list) == nil):
-		return Foreign // the node can run with the answer, or the answer would replace the file
+		// The file differs from the server's list. If that list has this node, the node does not need
+		// the file. If the lists overlap, the server's list would overwrite a file that may be another
+		// service's.
+		return Foreign
 	case slices.ContainsFunc(likely, fits):
 		return Mine
 	case answer != nil || len(likely) > 0 || f.contradicts(path):

@@ -92,9 +92,11 @@
 // # A shard that returns errors
 //
 // Errors count against a shard only while there is a healthy shard to compare it with. The healthy
-// shard must have run for 2 s without a failure. The healthy shard's start time matters only if a
-// second shard has begun to fail within 10 minutes of the failing shard. In that case, the healthy
-// shard must have started no earlier than 2 s before the failing shard's first error.
+// shard must have run for 2 s without a failure.
+//
+// If two shards begin to fail within 10 minutes of each other, the cause may be that no shard can
+// start. The errors of each then count only if a healthy shard has started after that shard's first
+// error, or at most 2 s before it.
 //
 // No error counts while more than half of the shards fail, or while 32 shards fail. An error on a
 // failing worker counts only if that worker has served before, and no good worker has room.

@@ -143,7 +143,7 @@ func (j *shardJudge) compare() {
 	}
 }
 
-// othersStart reports whether another shard has started well after the shard of t began to fail.
+// othersStart reports whether another shard has started successfully since the shard of t began to fail.
 func (j *shardJudge) othersStart(t record.Trouble) bool {
 	return j.started > 0 && j.started.Add(startSlack) >= t.Began
 }
