@@ -125,7 +125,7 @@ func (n *Node) Close() error {
 // that cuts a step short, Leave returns the cause of ctx.
 //
 // A handler may still be running when step 3 ends the context of Lead's function. So a handler
-// should write with its own context and the option kv.IfHeld(group.MemberOf(leadCtx)). Here leadCtx
+// should write with its own context and the option kv.IfHeld(group.MemberOf(leading)). Here leading
 // is the context of Lead's function.
 //
 // Handlers must not call Leave. A function that Lead runs may call it, but must pass its own
