@@ -50,7 +50,7 @@ var buildPrograms = sync.OnceValue(func() error {
 const (
 	buildKith      = `go build -o "$1" ./cmd/kith`
 	buildOpenStack = `pin=$(go -C openstack list -m -f '{{.Path}}@{{.Version}}' ` + module + `) &&
-		export GOWORK="$1/go.work" && go work init "$PWD" "$PWD/openstack" && go work edit -replace "$pin=$PWD" &&
+		export GOWORK="$1/programs.work" && go work init "$PWD" "$PWD/openstack" && go work edit -replace "$pin=$PWD" &&
 		go build -o "$1" ./openstack/cmd/kith-openstack`
 )
 
