@@ -184,7 +184,7 @@ var tables = []table{
 	}},
 	{"start", "start", nil, []row{
 		{label: "start of a standalone node, p50", figure: "start of a node of one, p50"},
-		{label: "resident memory of examples/replica", figure: "resident memory of examples/replica, a node of one"},
+		{label: "resident memory of examples/replica, with its API", figure: "resident memory of examples/replica, a node of one"},
 		{label: "size of its stripped binary", figure: "size of replica-stripped"},
 		{label: "load of a peers file with 10,000 peers", figure: "load of a peers file with 10000 peers"},
 	}},
