@@ -64,14 +64,19 @@ func (b *bench) sample(c harness.Case) (*harness.Sample, error) {
 		role = harness.Follower
 	}
 
+	warmup := b.Warmup
+	if c.System.Name == redisserver.Durable {
+		warmup += redisserver.AckInterval
+	}
+
 	job := loadJob{
-		Loop: harness.Loop{Callers: c.Callers, Warmup: b.Warmup, Window: b.Window, PIDs: c.System.PIDs()},
+		Loop: harness.Loop{Callers: c.Callers, Warmup: warmup, Window: b.Window, PIDs: c.System.PIDs()},
 		Op:   operation(c.Op),
 	}
 	var sample *harness.Sample
 	err := c.System.WithStableLeader(role, func(node int) error {
 		sample = new(harness.Sample)
-		if err := c.System.Worker(node).Call(b.Warmup+b.Window+2*harness.DrainTimeout, "load", job, sample); err != nil {
+		if err := c.System.Worker(node).Call(warmup+b.Window+2*harness.DrainTimeout, "load", job, sample); err != nil {
 			return err
 		}
 		if sample.Failed > 0 {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -20,6 +21,10 @@ const (
 	// Defaults waits for no disk and no replica.
 	Defaults = "redis-defaults"
 )
+
+// AckInterval is how often a replica reports its progress unasked. Callers that begin together can
+// all wait in WAITAOF for that report, so a warm-up of [Durable] must outlast it.
+const AckInterval = time.Second
 
 // Is reports whether a system is one of Redis.
 func Is(name string) bool { return name == Durable || name == Defaults }
