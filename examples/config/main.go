@@ -54,7 +54,7 @@ func run(ctx context.Context, r *replica.Replica, set string) error {
 	return r.Wait()
 }
 
-// printSettings prints the settings after each change, until the node ends or the watch fails.
+// printSettings prints the settings after each change, until ctx or the node ends, or the watch fails.
 func printSettings(ctx context.Context, config *kv.View[settings]) error {
 	var last error
 	for change, err := range config.Watch(ctx, 0) {
@@ -67,6 +67,9 @@ func printSettings(ctx context.Context, config *kv.View[settings]) error {
 		case change.Kind == kv.Written && change.Key == "app":
 			fmt.Printf("settings at revision %d: %+v\n", change.Revision, change.Value)
 		}
+	}
+	if ctx.Err() != nil {
+		return nil
 	}
 	return fmt.Errorf("the watch has ended: %w", last)
 }

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kv"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
@@ -35,4 +39,17 @@ func TestInterruptedWrite(t *testing.T) {
 	if code := p.AwaitExit(t); code != 1 || !strings.Contains(p.Stderr.String(), "(not done)") {
 		t.Errorf("got exit code %d, want 1 and the outcome of the write", code)
 	}
+}
+
+// TestEndOfContext: at a stop, the watch may notice the end of its context before that of the node.
+func TestEndOfContext(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+
+		err := printSettings(ctx, kv.Typed[settings](c.Nodes()[0].KV(), "config/", nil))
+		if err != nil && !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, which fails a clean stop", err)
+		}
+	})
 }
