@@ -33,7 +33,8 @@ func main() {
 
 func run(r *replica.Replica, addr string) error {
 	visits := r.Node().Shards("visits", 64)
-	http.HandleFunc("POST /{key}", func(w http.ResponseWriter, req *http.Request) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /{key}", func(w http.ResponseWriter, req *http.Request) {
 		key := req.PathValue("key")
 		count, err := shard.Do[int](req.Context(), visits, key, visit{Key: key})
 		if err != nil {
@@ -46,7 +47,7 @@ func run(r *replica.Replica, addr string) error {
 	})
 
 	r.Go(func(ctx context.Context) error { return visits.Run(ctx, own) })
-	r.Serve(&http.Server{Addr: addr})
+	r.Serve(&http.Server{Addr: addr, Handler: mux})
 	return r.Wait()
 }
 

@@ -66,3 +66,20 @@ func TestCountsSurvive(t *testing.T) {
 	charlie.Kill()
 	round()
 }
+
+// TestNoOtherRoutes: dependencies add /debug/vars, with the command line, to http.DefaultServeMux.
+func TestNoOtherRoutes(t *testing.T) {
+	addr := ports.Addr(t)
+	replicas.New(t, "alpha").Start("alpha", "-http", addr)
+
+	var response *http.Response
+	replicas.Await(t, "alpha answers", func() bool {
+		var err error
+		response, err = http.Get("http://" + addr + "/debug/vars")
+		return err == nil
+	})
+	response.Body.Close()
+	if response.StatusCode != http.StatusNotFound {
+		t.Errorf("/debug/vars answers %s, want 404", response.Status)
+	}
+}
