@@ -221,8 +221,13 @@ func (s *Server) openFiles(ctx context.Context, cfg Config, opts *Options) (net.
 	if status.PeersPath != "" {
 		entry.Peers, _ = filepath.Abs(status.PeersPath) // without it the node is found all the same
 	}
-	if err := files.Publish(entry); err != nil {
+	err = files.Publish(entry)
+	if err != nil && (s.url != "" || !cfg.Open) {
 		return nil, fmt.Errorf("httpapi: saving the address: %w", err)
+	}
+	if err != nil { // package replica relies on this when the disk is full
+		s.log.Warn("the command line may need --api to find this node", "socket", s.socket, "error", err)
+		return socket, nil
 	}
 	if err := files.Point(entry); err != nil {
 		s.log.Info("the command line needs --api to find this node", "socket", s.socket, "error", err)

@@ -78,17 +78,18 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 	})
 }
 
-// startAPI serves the API on listener. A node without a state directory may be unable to write any
-// file, as in a read-only container. Such a node serves only its health probes and metrics, unless
-// cfg names a port for the API.
+// startAPI serves the API on listener. A node may be unable to write any file, as in a read-only
+// container or on a full disk. Such a node serves only its health probes, its metrics and, if
+// possible, its unix socket, unless cfg names a port for the API.
 func startAPI(ctx context.Context, node *kith.Node, cfg httpapi.Config, listener net.Listener) (*httpapi.Server, error) {
 	optional := nilptr.Clear(cfg.Listener) == nil && (cfg.Addr == "" || cfg.Addr == httpapi.Off)
 	cfg.Listener = listener
 
 	api, err := httpapi.Start(ctx, node, cfg)
-	if optional && errors.Is(err, apidir.ErrNoDirectory) {
+	_, unwritten := errors.AsType[*apidir.WriteError](err)
+	if optional && (unwritten || errors.Is(err, apidir.ErrNoDirectory)) {
 		// Setting Open is safe here, because the API has no TCP port. The only effect of Open is
-		// that ErrNoDirectory becomes a warning.
+		// that these errors become warnings.
 		probes := httpapi.Config{Addr: httpapi.Off, Open: true, HealthAddr: cfg.HealthAddr, Metrics: cfg.Metrics}
 		return httpapi.Start(ctx, node, probes)
 	}

@@ -32,6 +32,15 @@ type runDir struct {
 // ErrNoDirectory means that a node has no state directory, and cannot create a temporary one.
 var ErrNoDirectory = errors.New("there is no directory for the socket and the token")
 
+// WriteError means that a file cannot be written, for example because the disk is full.
+type WriteError struct{ Err error }
+
+// Error returns the text of e.Err.
+func (e *WriteError) Error() string { return e.Err.Error() }
+
+// Unwrap returns e.Err.
+func (e *WriteError) Unwrap() error { return e.Err }
+
 // Open returns the files of a node. stateDir is its state directory, or "" if it has none. Open can
 // fail only if stateDir is "", with ErrNoDirectory. The caller must call Close.
 func Open(stateDir string) (*Files, error) {
@@ -61,7 +70,7 @@ func (f *Files) ShortDir() (string, error) {
 // WriteToken saves a token that the server has made, and returns the path of its file.
 func (f *Files) WriteToken(token string) (string, error) {
 	path := filepath.Join(f.Home, TokenFile)
-	return path, safefile.Replace(path, []byte(token+"\n"), 0o600)
+	return path, writeLine(path, token)
 }
 
 // Publish writes the entry to Home.
@@ -78,7 +87,7 @@ func (f *Files) Publish(e Entry) error {
 	if e.SocketOnly {
 		text += socketOnly
 	}
-	return safefile.Replace(filepath.Join(f.Home, urlFile), []byte(text+"\n"), 0o600)
+	return writeLine(filepath.Join(f.Home, urlFile), text)
 }
 
 // Point makes [Scan] find a state directory that is not in the default place. Call it after Publish.
@@ -110,7 +119,15 @@ func writeEntry(dir string, e Entry) error {
 	if err != nil {
 		return err
 	}
-	return safefile.Replace(filepath.Join(dir, entryFile), append(text, '\n'), 0o600)
+	return writeLine(filepath.Join(dir, entryFile), string(text))
+}
+
+// writeLine replaces a file. Its error is a *WriteError.
+func writeLine(path, text string) error {
+	if err := safefile.Replace(path, []byte(text+"\n"), 0o600); err != nil {
+		return &WriteError{err}
+	}
+	return nil
 }
 
 func inDefaultPlace(dir string) bool {
