@@ -88,6 +88,8 @@ func startAPI(ctx context.Context, node *kith.Node, cfg httpapi.Config, listener
 	api, err := httpapi.Start(ctx, node, cfg)
 	_, unwritten := errors.AsType[*apidir.WriteError](err)
 	if optional && (unwritten || errors.Is(err, apidir.ErrNoDirectory)) {
+		node.Logger().Warn("running without the API's TCP port", "error", err)
+
 		// Setting Open is safe here, because the API has no TCP port. The only effect of Open is
 		// that these errors become warnings.
 		probes := httpapi.Config{Addr: httpapi.Off, Open: true, HealthAddr: cfg.HealthAddr, Metrics: cfg.Metrics}
