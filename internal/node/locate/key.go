@@ -73,7 +73,8 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		// A run with another query and another search may be a neighbour's.
 		certain := f.Dir != "" || run.Server == f.serverID()
 		wanted := needed || f.Observer && run.Dir == ""
-		if certain && !f.Insecure || wanted && (certain || f.searchedAlike(run)) { // a wrong list must not cost a node its key
+		kept := certain && !f.Insecure && f.mayResume(run, d.List) // a wrong list must not cost a node its key
+		if kept || wanted && (certain || f.searchedAlike(run)) {
 			add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run"))
 		}
 	}
@@ -102,6 +103,13 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		return home, nil
 	}
 	return keys[0], filter(keys[1:], func(k Key) bool { return f.Observer && k.Err == nil && k.Key != keys[0].Key })
+}
+
+// mayResume reports whether a run may be that of a peer in the list. Other runs are left over from an
+// earlier cluster or a removed peer, and the listed peers may be running without their key.
+func (f Facts) mayResume(r Run, list *peers.Peers) bool {
+	_, err := list.Get(r.Name)
+	return f.Dir != "" || err == nil && !conflict(r.Cluster, f.label(list))
 }
 
 // needsKey reports whether a node with this list cannot run without a key. An entry on loopback makes

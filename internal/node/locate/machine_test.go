@@ -228,7 +228,7 @@ func (m *machine) start(settings []string) outcome {
 		return outcome{err: cmp.Or(err, d.DirErr)}
 	case f.Observer:
 		return m.observe(d)
-	case d.Source != Standalone && d.Key.Key.IsZero() && !f.Insecure:
+	case d.Source != Standalone && d.Key.Key.IsZero() && !f.Insecure && !d.Self.IsLoopback():
 		return outcome{err: errors.New("no key")}
 	}
 

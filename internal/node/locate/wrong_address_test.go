@@ -53,6 +53,29 @@ func TestWrongAddressCostsNeitherKeyNorEntry(t *testing.T) {
 	}
 }
 
+// Release 0.11.0 has run such a list without a key, and a node with one could not join its nodes.
+func TestLoopbackListTakesNoKeyOfOtherRuns(t *testing.T) {
+	for _, earlier := range []struct{ label, name string }{{"trial", "alpha"}, {"dev", "retired"}} {
+		m := newMachine()
+		m.do("key /etc/kith/key k1")
+		start := func(label, name, ip string, port uint16) outcome {
+			m.served["/list"] = &peers.Peers{Info: map[string]any{"cluster": label}, Peers: []*peers.Peer{
+				{PID: 1, Name: name, IPAddr: ip, Port: port},
+				{PID: 2, Name: "bravo", IPAddr: ip, Port: port + 1},
+			}}
+			m.Name = name
+			return m.start([]string{"url=/list"})
+		}
+		if o := start(earlier.label, earlier.name, "10.9.0.1", 6000); o.err != nil || o.Key.Key.IsZero() {
+			t.Fatalf("the first start gives %q, error %v", m.describe(o), o.err)
+		}
+
+		if o := start("dev", "alpha", "127.0.0.1", 6100); !o.Key.Key.IsZero() || o.err != nil {
+			t.Errorf("after a run of %v, the start gives %q, error %v", earlier, m.describe(o), o.err)
+		}
+	}
+}
+
 func TestNeedsKey(t *testing.T) {
 	own := []netip.Addr{netip.MustParseAddr("10.9.0.1")}
 	for _, test := range []struct {
