@@ -71,7 +71,7 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 
 	r := newReplica(ctx, node, cfg, dropEarly) // makes /readyz fail, so call it before the API starts
 	return r.run(func(ctx context.Context, r *Replica) (err error) {
-		if r.api, err = startAPI(ctx, node, cfg.API, listener); err != nil {
+		if r.api, err = r.startAPI(ctx, cfg.API, listener); err != nil {
 			return err
 		}
 		return program(ctx, r)
@@ -81,19 +81,19 @@ func Run(ctx context.Context, cfg Config, program Program) error {
 // startAPI serves the API on listener. A node may be unable to write any file, as in a read-only
 // container or on a full disk. Such a node serves only its health probes, its metrics and, if
 // possible, its unix socket, unless cfg names a port for the API.
-func startAPI(ctx context.Context, node *kith.Node, cfg httpapi.Config, listener net.Listener) (*httpapi.Server, error) {
+func (r *Replica) startAPI(ctx context.Context, cfg httpapi.Config, listener net.Listener) (*httpapi.Server, error) {
 	optional := nilptr.Clear(cfg.Listener) == nil && (cfg.Addr == "" || cfg.Addr == httpapi.Off)
 	cfg.Listener = listener
 
-	api, err := httpapi.Start(ctx, node, cfg)
+	api, err := httpapi.Start(ctx, r.node, cfg)
 	_, unwritten := errors.AsType[*apidir.WriteError](err)
 	if optional && (unwritten || errors.Is(err, apidir.ErrNoDirectory)) {
-		node.Logger().Warn("running without the API's TCP port", "error", err)
+		r.log.Warn("running without the API's TCP port", "error", err)
 
 		// Setting Open is safe here, because the API has no TCP port. The only effect of Open is
 		// that these errors become warnings.
 		probes := httpapi.Config{Addr: httpapi.Off, Open: true, HealthAddr: cfg.HealthAddr, Metrics: cfg.Metrics}
-		return httpapi.Start(ctx, node, probes)
+		return httpapi.Start(ctx, r.node, probes)
 	}
 	return api, err
 }
