@@ -65,15 +65,15 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		}
 	}
 
-	needed := f.needsKey(d.List)
+	needed, runs := f.needsKey(d.List), f.serverRuns()
 	if d.Copy.Path == d.File.Path {
 		add(home)
 	}
-	for _, run := range f.serverRuns() {
+	for _, run := range runs {
 		// A run with another query and another search may be a neighbour's.
 		certain := f.Dir != "" || run.Server == f.serverID()
 		wanted := needed || f.Observer && run.Dir == ""
-		kept := certain && !f.Insecure && f.mayResume(run, d.List) // a wrong list must not cost a node its key
+		kept := certain && !f.Insecure && !f.isLeftOver(run, runs, d.List) // a wrong list must not cost a node its key
 		if kept || wanted && (certain || f.searchedAlike(run)) {
 			add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run"))
 		}
@@ -105,11 +105,14 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 	return keys[0], filter(keys[1:], func(k Key) bool { return f.Observer && k.Err == nil && k.Key != keys[0].Key })
 }
 
-// mayResume reports whether a run may be that of a peer in the list. Other runs are left over from an
-// earlier cluster or a removed peer, and the listed peers may be running without their key.
-func (f Facts) mayResume(r Run, list *peers.Peers) bool {
-	_, err := list.Get(r.Name)
-	return f.Dir != "" || err == nil && !conflict(r.Cluster, f.label(list))
+// isLeftOver reports whether r is a run of an earlier cluster or a removed peer, while a listed peer
+// has another of the runs. That peer may be running without the key of r.
+func (f Facts) isLeftOver(r Run, runs []Run, list *peers.Peers) bool {
+	isListed := func(r Run) bool {
+		_, err := list.Get(r.Name)
+		return err == nil && !conflict(r.Cluster, f.label(list))
+	}
+	return !isListed(r) && slices.ContainsFunc(runs, isListed)
 }
 
 // needsKey reports whether a node with this list cannot run without a key. An entry on loopback makes

@@ -3,6 +3,7 @@ package locate
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -53,25 +54,47 @@ func TestWrongAddressCostsNeitherKeyNorEntry(t *testing.T) {
 	}
 }
 
+// pairOf returns a list with this label, of a peer with this name and bravo.
+func pairOf(label, name, ip string, port uint16) *peers.Peers {
+	return &peers.Peers{Info: map[string]any{"cluster": label}, Peers: []*peers.Peer{
+		{PID: 1, Name: name, IPAddr: ip, Port: port},
+		{PID: 2, Name: "bravo", IPAddr: ip, Port: port + 1},
+	}}
+}
+
 // Release 0.11.0 has run such a list without a key, and a node with one could not join its nodes.
 func TestLoopbackListTakesNoKeyOfOtherRuns(t *testing.T) {
 	for _, earlier := range []struct{ label, name string }{{"trial", "alpha"}, {"dev", "retired"}} {
-		m := newMachine()
-		m.do("key /etc/kith/key k1")
-		start := func(label, name, ip string, port uint16) outcome {
-			m.served["/list"] = &peers.Peers{Info: map[string]any{"cluster": label}, Peers: []*peers.Peer{
-				{PID: 1, Name: name, IPAddr: ip, Port: port},
-				{PID: 2, Name: "bravo", IPAddr: ip, Port: port + 1},
-			}}
-			m.Name = name
+		start := func(m *machine, list *peers.Peers) outcome {
+			m.served["/list"], m.Name = list, list.Peers[0].Name
 			return m.start([]string{"url=/list"})
 		}
-		if o := start(earlier.label, earlier.name, "10.9.0.1", 6000); o.err != nil || o.Key.Key.IsZero() {
+		local := pairOf("dev", "alpha", "127.0.0.1", 6100)
+
+		m, keyless := newMachine(), newMachine()
+		m.do("key /etc/kith/key k1")
+		if o := start(m, pairOf(earlier.label, earlier.name, "10.9.0.1", 6000)); o.err != nil || o.Key.Key.IsZero() {
 			t.Fatalf("the first start gives %q, error %v", m.describe(o), o.err)
 		}
+		start(keyless, local)
+		maps.Copy(m.runs, keyless.runs)
 
-		if o := start("dev", "alpha", "127.0.0.1", 6100); !o.Key.Key.IsZero() || o.err != nil {
-			t.Errorf("after a run of %v, the start gives %q, error %v", earlier, m.describe(o), o.err)
+		if o := start(m, local); !o.Key.Key.IsZero() || !o.kept || o.err != nil {
+			t.Errorf("beside a run of %v, the start gives %q, error %v", earlier, m.describe(o), o.err)
+		}
+	}
+}
+
+// The edit that puts the node on loopback also changes its name, or the label of its cluster.
+func TestLoopbackListKeepsKeyOfRenamedNode(t *testing.T) {
+	for _, edited := range []*peers.Peers{pairOf("dev", "renamed", "127.0.1.1", 6000), pairOf("other", "alpha", "127.0.1.1", 6000)} {
+		m := newMachine()
+		m.do("key /etc/kith/key k1")
+		for _, list := range []*peers.Peers{pairOf("dev", "alpha", "10.9.0.1", 6000), edited} {
+			m.served["/list"], m.Name = list, list.Peers[0].Name
+			if o := m.start([]string{"url=/list"}); o.err != nil || o.Key.Key != m.names["k1"] {
+				t.Errorf("the start of %s in %s gives %q, error %v", m.Name, label(list), m.describe(o), o.err)
+			}
 		}
 	}
 }
