@@ -1,6 +1,7 @@
 package locate
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -65,17 +66,21 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		}
 	}
 
-	needed, runs := f.needsKey(d.List), f.serverRuns()
+	needed := f.needsKey(d.List)
 	if d.Copy.Path == d.File.Path {
 		add(home)
 	}
-	for _, run := range runs {
+	addUsed := func(run Run) { add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run")) }
+	for _, run := range f.serverRuns() {
 		// A run with another query and another search may be a neighbour's.
-		certain := f.Dir != "" || run.Server == f.serverID()
-		wanted := needed || f.Observer && run.Dir == ""
-		kept := certain && !f.Insecure && !f.isLeftOver(run, runs, d.List) // a wrong list must not cost a node its key
-		if kept || wanted && (certain || f.searchedAlike(run)) {
-			add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run"))
+		own := f.Dir != "" || run.Server == f.serverID() || f.searchedAlike(run)
+		if own && (needed || f.Observer && run.Dir == "") {
+			addUsed(run)
+		}
+	}
+	if !f.Insecure { // a wrong list must not cost a node its key
+		for _, run := range f.closestRuns(d.List) {
+			addUsed(run)
 		}
 	}
 	if f.Observer && f.Named == "" && Compare(f.Files[found].List, d.List) == Foreign {
@@ -105,14 +110,30 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 	return keys[0], filter(keys[1:], func(k Key) bool { return f.Observer && k.Err == nil && k.Key != keys[0].Key })
 }
 
-// isLeftOver reports whether r is a run of an earlier cluster or a removed peer, while a listed peer
-// has another of the runs. That peer may be running without the key of r.
-func (f Facts) isLeftOver(r Run, runs []Run, list *peers.Peers) bool {
-	isListed := func(r Run) bool {
-		_, err := list.Get(r.Name)
-		return err == nil && !conflict(r.Cluster, f.label(list))
+// closestRuns returns the runs that show best whether the node's cluster has a key. Other runs may be
+// left over from an earlier cluster, or from before the cluster began to run without one.
+func (f Facts) closestRuns(list *peers.Peers) []Run {
+	entryOf := func(r Run) *peers.Peer {
+		if conflict(r.Cluster, f.label(list)) {
+			return nil
+		}
+		p, _ := list.Get(r.Name)
+		return p
 	}
-	return !isListed(r) && slices.ContainsFunc(runs, isListed)
+	self := f.entry(list)
+
+	isOwn := func(r Run) bool { return !f.Observer && (f.Dir != "" || self != nil && entryOf(r) == self) }
+	hadListedAddress := func(r Run) bool { return entryOf(r) != nil && entryOf(r).ControlEndpoint() == r.Address }
+	mayBeOwn := func(r Run) bool { // under another name or label
+		return !f.Observer && (!f.isNamed() || self != nil && port(r.Node) == fmt.Sprint(self.Control()))
+	}
+
+	for _, isClose := range []func(Run) bool{isOwn, hadListedAddress, mayBeOwn} {
+		if runs := filter(f.certainRuns(), isClose); len(runs) > 0 {
+			return runs
+		}
+	}
+	return nil
 }
 
 // needsKey reports whether a node with this list cannot run without a key. An entry on loopback makes

@@ -99,6 +99,62 @@ func TestLoopbackListKeepsKeyOfRenamedNode(t *testing.T) {
 	}
 }
 
+// The members have directories of their own, so the machine shows only the run of an earlier cluster.
+func TestNewcomerTakesNoKeyOfEarlierCluster(t *testing.T) {
+	for _, settings := range [][]string{{"url=/list", "observer"}, {"url=/list"}} {
+		m := newMachine()
+		m.do("key /etc/kith/key k1")
+		m.served["/list"], m.Name = pairOf("trial", "alpha", "10.9.0.1", 6000), "alpha"
+		m.start([]string{"url=/list"})
+
+		m.served["/list"], m.Name = pairOf("dev", "alpha", "127.0.0.1", 6100), "bravo"
+		if o := m.start(settings); o.err != nil || !o.Key.Key.IsZero() {
+			t.Errorf("the start with %v gives %q, error %v", settings, m.describe(o), o.err)
+		}
+	}
+}
+
+// A cluster has moved to loopback. Release 0.11.0 has dropped the key there, and this release keeps it.
+// Either way, a peer that has not run since the move does not decide for the others.
+func TestLoopbackClusterStaysWithOrWithoutKey(t *testing.T) {
+	for _, moved := range []struct{ setting, key string }{{"insecure", "-"}, {"", "k1"}} {
+		m := newMachine()
+		m.do("key /etc/kith/key k1")
+		start := func(name, setting string) outcome {
+			m.Name = name
+			return m.start([]string{"url=/list", setting})
+		}
+
+		m.served["/list"] = trioAt("10.9.0.1", "10.9.0.1", "10.9.0.1")
+		start("alpha", "")
+		start("charlie", "")
+		m.served["/list"] = trioAt("127.0.0.1", "127.0.0.1", "127.0.0.1")
+		start("alpha", moved.setting)
+		m.cluster = m.names[moved.key]
+
+		for _, node := range []struct{ name, setting string }{{"alpha", ""}, {"bravo", ""}, {"", "observer"}} {
+			if o := start(node.name, node.setting); o.err != nil || o.Key.Key != m.cluster {
+				t.Errorf("with the key %s, the start of %v gives %q, error %v", moved.key, node, m.describe(o), o.err)
+			}
+		}
+	}
+}
+
+// The node has no name, and the wrong entry of bravo matches every machine.
+func TestLoopbackEntryAmongHostNamesCostsNoKey(t *testing.T) {
+	m := newMachine()
+	m.do("key /etc/kith/key k1")
+	wrong := trioAt("", "127.0.1.1", "")
+	wrong.Peers[0].Domain, wrong.Peers[2].Domain = "alpha.example", "charlie.example"
+
+	for _, list := range []*peers.Peers{trioAt("10.9.0.1", "10.9.0.2", "10.9.0.3"), wrong} {
+		m.served["/list"] = list
+		if o := m.start([]string{"url=/list"}); o.err != nil || o.Key.Key != m.names["k1"] {
+			t.Errorf("the start gives %q, error %v", m.describe(o), o.err)
+		}
+	}
+}
+
 func TestNeedsKey(t *testing.T) {
 	own := []netip.Addr{netip.MustParseAddr("10.9.0.1")}
 	for _, test := range []struct {
