@@ -113,22 +113,26 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 // closestRuns returns the runs that show best whether the node's cluster has a key. Other runs may be
 // left over from an earlier cluster, or from before the cluster began to run without one.
 func (f Facts) closestRuns(list *peers.Peers) []Run {
-	entryOf := func(r Run) *peers.Peer {
-		if conflict(r.Cluster, f.label(list)) {
-			return nil
-		}
-		p, _ := list.Get(r.Name)
-		return p
+	self, name := f.entry(list), f.Name
+	if self != nil {
+		name = self.Name
 	}
-	self := f.entry(list)
 
-	isOwn := func(r Run) bool { return !f.Observer && (f.Dir != "" || self != nil && entryOf(r) == self) }
-	hadListedAddress := func(r Run) bool { return entryOf(r) != nil && entryOf(r).ControlEndpoint() == r.Address }
+	hadLabel := func(r Run) bool { return !conflict(r.Cluster, f.label(list)) }
+	isOwn := func(r Run) bool { return !f.Observer && (f.Dir != "" || agree(r.Name, name) && hadLabel(r)) }
+	isListed := func(r Run) bool {
+		_, err := list.Get(r.Name)
+		return err == nil && hadLabel(r)
+	}
+	isUpToDate := func(r Run) bool {
+		p, _ := list.Get(r.Name)
+		return isListed(r) && p.ControlEndpoint() == r.Address
+	}
 	mayBeOwn := func(r Run) bool { // under another name or label
 		return !f.Observer && (!f.isNamed() || self != nil && port(r.Node) == fmt.Sprint(self.Control()))
 	}
 
-	for _, isClose := range []func(Run) bool{isOwn, hadListedAddress, mayBeOwn} {
+	for _, isClose := range []func(Run) bool{isOwn, isUpToDate, mayBeOwn, isListed} {
 		if runs := filter(f.certainRuns(), isClose); len(runs) > 0 {
 			return runs
 		}

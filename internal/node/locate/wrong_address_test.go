@@ -140,6 +140,29 @@ func TestLoopbackClusterStaysWithOrWithoutKey(t *testing.T) {
 	}
 }
 
+// The list has moved to loopback, and alpha, which has a key, has not restarted yet.
+func TestNodesBesideMovedPeerTakeItsKey(t *testing.T) {
+	moved := trioAt("127.0.0.1", "127.0.0.1", "127.0.0.1")
+	for _, node := range []struct {
+		name, setting string
+		list          *peers.Peers
+	}{
+		{"bravo", "", moved},
+		{"", "observer", moved},
+		{"alpha", "", &peers.Peers{Peers: moved.Peers[1:]}}, // the list also omits it
+	} {
+		m := newMachine()
+		m.do("key /etc/kith/key k1")
+		m.served["/list"], m.Name, m.cluster = trioAt("10.9.0.1", "10.9.0.2", "10.9.0.3"), "alpha", m.names["k1"]
+		m.start([]string{"url=/list"})
+
+		m.served["/list"], m.Name = node.list, node.name
+		if o := m.start([]string{"url=/list", node.setting}); o.err != nil || o.Key.Key != m.cluster {
+			t.Errorf("the start of %q gives %q, error %v", node.name, m.describe(o), o.err)
+		}
+	}
+}
+
 // The node has no name, and the wrong entry of bravo matches every machine.
 func TestLoopbackEntryAmongHostNamesCostsNoKey(t *testing.T) {
 	m := newMachine()
