@@ -7,7 +7,7 @@ require github.com/gophercloud/gophercloud/v2 v2.16.0
 require github.com/spf13/cobra v1.8.1
 
 require (
-	github.com/kith-go/kith v0.0.0-20270105043919-e68a571b4997
+	github.com/kith-go/kith v0.0.0-20270105064253-5a4c1398b9b4
 	github.com/spf13/pflag v1.0.7
 	go.yaml.in/yaml/v3 v3.0.4
 )

@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20270105043919-e68a571b4997
+	github.com/kith-go/kith v0.0.0-20270105064253-5a4c1398b9b4
 	google.golang.org/grpc v1.83.2
 )
 
