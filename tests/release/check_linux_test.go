@@ -38,13 +38,15 @@ func TestProseRepeatsItsReaders(t *testing.T) {
 
 	r.write("docs/design/performance.svg", "chart")
 	r.write("bench/results/kv.txt", "figures")
-	second := r.commit("CHANGELOG.md", "prose")
+	second := r.commit("CONTRIBUTING.md", "prose")
 	r.run(0, check, passed, "seeds-faults passed on "+first, "test-manual passed on "+second)
 	r.prints(steps, "test-manual vulncheck")
 
-	r.commit("docs/operations.md", "commands")
-	r.run(0, check, passed)
-	r.prints(steps, "test-install test-manual vulncheck")
+	for _, page := range []string{"docs/operations.md", "CHANGELOG.md"} {
+		r.commit(page, "read by test-install")
+		r.run(0, check, passed)
+		r.prints(steps, "test-install test-manual vulncheck")
+	}
 
 	third := r.commit("docs/monitoring/alerts.yaml", "no prose")
 	r.run(0, check, passed, "seeds-faults passed on "+third, "models passed on "+third)
@@ -93,7 +95,7 @@ func TestFailedSeedsRepeatAfterProse(t *testing.T) {
 	r.run(1, check, "seeds-late FAILED: make seeds FROM=", "seeds-expect passed", "test-kubernetes passed")
 	failed := r.run(0, "grep SUITES=late bin/calls")
 
-	r.commit("CHANGELOG.md", "prose")
+	r.commit("CONTRIBUTING.md", "prose")
 	r.run(1, check)
 	r.prints(steps, failed+" test-manual vulncheck")
 }
