@@ -228,6 +228,7 @@ func TestRemovedNode(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 
+		c.Await("delta is a member", func() bool { return r.probe() == nil }) // the voters may admit it late
 		remove()
 		c.SetPeers(all)
 		c.Await("delta leads again", func() bool {
