@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/forward"
-	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/tests/sim"
@@ -214,7 +213,7 @@ func TestProbeTakesNoPlaceOfRequest(t *testing.T) {
 		s.options = []forward.Option{forward.MaxForwarded(1)}
 		s.listen("charlie")
 		s.request(s.front(s.Node("charlie")), time.Millisecond, time.Second)
-		vacancy := duty.HostOf(s.Node("charlie").Context()).Vacancies.All()[0]
+		vacancy := s.Node("charlie").Duties().Vacancies.All()[0]
 		s.serve("alpha", echo("alpha"))
 
 		s.SetSchedulingDelay("charlie", 50*time.Millisecond) // so that the probe takes time

@@ -12,12 +12,6 @@ import (
 	"github.com/kith-go/kith/service"
 )
 
-// A proxy may have these paths of the API: earlier releases allowed that.
-const (
-	servicesPath  = "/services"
-	discoveryPath = "/prometheus-sd"
-)
-
 func (h *Handler) serviceReader() services.Reader { return services.Reader{Replica: h.node.Sys()} }
 
 // serviceName returns the name of the service that r is about.

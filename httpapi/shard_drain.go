@@ -8,11 +8,11 @@ import (
 
 // drainedNodes serves /drained.
 func (h *Handler) drainedNodes(w http.ResponseWriter, r *http.Request) error {
-	_, node, err := h.readShards(r, parse(r, "timeout", "stale"))
+	_, err := h.readShards(r, parse(r, "timeout", "stale"))
 	if err != nil {
 		return err
 	}
-	return replyDrained(w, node)
+	return h.replyDrained(w)
 }
 
 // drainNode serves /drained/{name}.
@@ -21,23 +21,19 @@ func (h *Handler) drainNode(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	node, err := h.shardNode()
-	if err != nil {
-		return err
-	}
 
-	change := node.DrainShards
+	change := h.node.DrainShards
 	if r.Method == http.MethodDelete {
-		change = node.UndrainShards
+		change = h.node.UndrainShards
 	}
 	if err := change(ctx, keyOf(r)); err != nil {
 		return err
 	}
-	return replyDrained(w, node)
+	return h.replyDrained(w)
 }
 
-func replyDrained(w http.ResponseWriter, node shardNode) error {
-	nodes, err := node.DrainedNodes()
+func (h *Handler) replyDrained(w http.ResponseWriter) error {
+	nodes, err := h.node.DrainedNodes()
 	if err != nil {
 		return err
 	}

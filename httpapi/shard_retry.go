@@ -23,11 +23,11 @@ func (h *Handler) retryShards(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 
-	ctx, node, err := h.readShards(r, p)
+	ctx, err := h.readShards(r, p)
 	if err != nil {
 		return err
 	}
-	set, err := node.FindShards(ctx, keyOf(r))
+	set, err := h.node.FindShards(ctx, keyOf(r))
 	if err != nil {
 		return err
 	}

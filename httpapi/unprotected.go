@@ -5,8 +5,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-
-	"github.com/kith-go/kith"
 )
 
 const unprotectedWarning = "the node has a cluster key, and its HTTP API requires no token: every user of this machine can read and change everything; " +
@@ -15,7 +13,7 @@ const unprotectedWarning = "the node has a cluster key, and its HTTP API require
 // unprotected is the warning of a node about a handler that undoes the protection of its key. The
 // methods of a nil one do nothing.
 type unprotected struct {
-	node *kith.Node
+	node Node
 
 	mu      sync.Mutex // guards the fields below
 	served  bool       // the handler was passed to Serve, so it is not in a server of the program
@@ -25,13 +23,12 @@ type unprotected struct {
 
 // warnIfUnprotected logs the warning and adds it to the node, if it applies. Otherwise it returns nil.
 func warnIfUnprotected(node Node, opts Options) *unprotected {
-	n, ok := node.(*kith.Node)
-	if !ok || opts.Token != "" || opts.ReadToken != "" || !n.Status().Encrypted {
+	if opts.Token != "" || opts.ReadToken != "" || !node.Status().Encrypted {
 		return nil
 	}
 
-	cmp.Or(opts.Logger, n.Logger()).Warn(unprotectedWarning)
-	u := &unprotected{node: n}
+	cmp.Or(opts.Logger, node.Logger()).Warn(unprotectedWarning)
+	u := &unprotected{node: node}
 	u.count(false, 0)
 	return u
 }

@@ -6,27 +6,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/kithtype"
 )
-
-// wholeNode is a *kith.Node, or a type that embeds one. Sys alone would also match a program's
-// stand-in that embeds a nil httpapi.Node.
-type wholeNode interface {
-	Sys() backend.Replica
-	DroppedLogRecords() uint64
-}
 
 // load sends what the node's meter has counted, without the names of its users.
 func (o output) load(node Node, writes kithtype.WriteQueue) {
 	o.queue(usage.QueueWrites, writes)
 
-	whole, ok := node.(wholeNode)
-	if !ok {
-		return
-	}
-	m := usage.Of(whole.Sys())
+	m := usage.Of(node.Sys())
 	counter(o, "kith_reads_total", "Linearizable reads of this node.", m.Reads.Load())
 
 	queues := map[string]*usage.Queue{

@@ -34,8 +34,6 @@ func (f examinedNode) RequestAll(context.Context, string, []byte, ...transport.C
 	}
 }
 
-func (examinedNode) Sys() remote.Replica { return emptyReplica{} }
-
 // emptyReplica is a replica that has no state yet.
 type emptyReplica struct{ remote.Replica }
 

@@ -15,7 +15,6 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -39,6 +38,8 @@ type Node interface {
 	Call(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) (transport.Message, error)
 	// Context ends when the node does.
 	Context() context.Context
+	// DrainTimeout is how long calls in progress may continue after a stop.
+	DrainTimeout() time.Duration
 }
 
 // Options configure a gateway. Only URL is required.
@@ -171,7 +172,7 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	g.blocking.Close() // interrupts the commands that block
 	takers.Wait()
 
-	grace := max(drainTime, drain.Timeout(node))
+	grace := max(drainTime, node.DrainTimeout())
 	if grace > drainTime && g.health.problem() == "" {
 		_ = g.renew(grace + g.lease) // or other gateways would report its calls as lost
 	}

@@ -32,7 +32,12 @@ var mayExposeInternals = []string{
 	"shard.Journals.JournalAdmin",
 	"shard.Set.JournalAdmin",
 	"kith.Node.Sys",
+	"kith.Node.Duties",
 	"httpapi.Node.Sys",
+	"httpapi.Node.Duties",
+	"metrics.Node.Sys",
+	"metrics.Node.Duties",
+	"cron.Node.Duties",
 
 	// Package kithtest builds virtual nodes with these.
 	"kith.NewSimulation",

@@ -1,5 +1,5 @@
 // Package duty has what package forward needs from a node beyond its API. A duty is the lead of a
-// group or the ownership of a shard. The hooks travel in contexts, so that they need no exported names.
+// group or the ownership of a shard.
 package duty
 
 import (
