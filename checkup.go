@@ -3,149 +3,33 @@ package kith
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )
 
-// Checkup is the result of a node's examination of itself and its connections. The command
-// kith doctor compares the checkups of all nodes.
-type Checkup struct {
-	// Status is the node's status at the start of the checkup.
-	Status Status `json:"status"`
-	// Consensus duplicates Status.Consensus, which JSON omits.
-	Consensus *ConsensusStatus `json:"consensus"`
-	// SyncP99 is the 99th percentile of recent fsync times, corrected for a busy program. It
-	// excludes the time that the node probably spent waiting for a processor. Consensus.SyncP99,
-	// which JSON omits, includes that time.
-	SyncP99 time.Duration `json:"sync_p99_ns"`
-	// DiskRecovered reports that the disk is fast again, although SyncP99 is still high because of
-	// earlier fsyncs. A disk has recovered when no fsync has been slow for 20 s. After three or
-	// more stalls, the disk must stay fast for longer: three times the interval between the stalls,
-	// up to an hour. An idle node tests a slow disk with one small fsync every few seconds.
-	DiskRecovered bool `json:"disk_recovered,omitempty"`
-
-	// Faults are the problems of this node itself, including every reason why it is not ready.
-	// Unlike Status.Problems, Faults omits problems of other nodes and of the quorum.
-	Faults []string `json:"faults"`
-	// Warnings describe parts of this node's configuration that work now and may fail later.
-	Warnings []string `json:"warnings,omitempty"`
-
-	// StateLimit is the quota for Consensus.StateBytes, 0 if the node does not know it.
-	StateLimit uint64 `json:"state_limit"`
-	// LockBytes is the part of Consensus.StateBytes that is used by locks, groups, shards, sessions
-	// and the events of [Node.Event]. LockLimit is the quota for LockBytes, and is in addition to
-	// StateLimit. Both fields are 0 if the node does not know the values.
-	LockBytes uint64 `json:"lock_bytes,omitempty"`
-	LockLimit uint64 `json:"lock_limit,omitempty"`
-	// EventBytes is the part of LockBytes that the cluster frees when locks need the space. From
-	// feature level 4 on, that is the size of the events.
-	EventBytes uint64 `json:"event_bytes,omitempty"`
-	// DiskFree is how many bytes the node can still write to the file system of its state
-	// directory, -1 if that is unknown.
-	DiskFree int64 `json:"disk_free"`
-	// OpenFiles is how many file descriptors the process uses, 0 if that is unknown.
-	OpenFiles int `json:"open_files"`
-	// MaxFiles is how many file descriptors the process may use, 0 if that is unknown.
-	MaxFiles int `json:"max_files"`
-	// MemoryLimit is how many bytes the process may use: the limit of its cgroup, or GOMEMLIMIT
-	// divided by 0.9 if that is less. It is 0 if there is no limit, or the limit is unknown.
-	// MemoryCollected reports whether GOMEMLIMIT makes the garbage collector stay within the limit.
-	MemoryLimit     int64 `json:"memory_limit,omitempty"`
-	MemoryCollected bool  `json:"memory_collected,omitempty"`
-	// ElectionTimeout and SessionTTL are the node's settings, 0 before release 0.5.0.
-	ElectionTimeout time.Duration `json:"election_timeout_ns,omitzero"`
-	SessionTTL      time.Duration `json:"session_ttl_ns,omitzero"`
-	// Load says how busy the node is, and which clients and keys cause the load. It contains the
-	// names of clients and the prefixes of keys.
-	Load kithtype.Load `json:"load,omitzero"`
-	// Locations say where the node has found its peers file, its key and its state directory, and
-	// why it chose them. Releases before 0.8.0 report no locations.
-	Locations []kithtype.Location `json:"locations,omitempty"`
-
-	// Peers are the other nodes of the peers list, sorted by PID. If the list has more than nine
-	// peers, Peers has only some of them. It has all voters and the first nine peers of the list,
-	// plus up to 16 others that are missing or unreachable. If the cluster has at most nine nodes,
-	// Peers also has the observers, at the end.
-	Peers []PeerCheckup `json:"peers"`
-	// Time is the node's clock at the end of the checkup.
-	Time time.Time `json:"time"`
-}
+// Checkup is the result of a node's examination of itself and its connections.
+// See [kithtype.Checkup] for its fields.
+type Checkup = kithtype.Checkup
 
 // PeerCheckup describes how a node reaches a peer.
-type PeerCheckup struct {
-	// Name is the peer's name.
-	Name string `json:"name"`
-	// Gossip is the status that gossip reports, "" for a peer that gossip has never seen.
-	Gossip string `json:"gossip"`
-	// Control is the result for the control port over TCP.
-	Control PortCheckup `json:"control"`
-	// Packets is the result for the control port over UDP. It is empty if no port of the peer
-	// answers.
-	Packets PortCheckup `json:"packets"`
-	// Messages is the result for the message port. It is empty if no port of the peer answers.
-	Messages PortCheckup `json:"messages"`
-	// Large is the result of sending large packets to the control port over TCP. It is empty if
-	// that port does not answer, or if the peer runs a release without this check.
-	Large PortCheckup `json:"large,omitzero"`
-	// Lookup is the result of resolving the peer's host name. It is empty if the peer is listed by
-	// its IP address. Its Failure can also be "unknown" (there is no such name) or "stale" (the
-	// peer runs at another address).
-	Lookup PortCheckup `json:"lookup,omitzero"`
-	// Observer reports whether the peer is an observer.
-	Observer bool `json:"observer,omitempty"`
-}
+// See [kithtype.PeerCheckup] for its fields.
+type PeerCheckup = kithtype.PeerCheckup
 
 // PortCheckup is the result of an attempt to reach a port.
-type PortCheckup struct {
-	// Address is host:port, or "" if the port was not tried.
-	Address string `json:"address,omitempty"`
-	// Failure is "" if the peer has answered. Otherwise it is "refused" (no program listens there),
-	// "silent", "key" (the peer has another cluster key), "program" (another program listens there)
-	// or "other".
-	Failure string `json:"failure,omitempty"`
-	// Error is the text of the error, "" if the peer has answered.
-	Error string `json:"error,omitempty"`
-	// Accepted reports whether a "silent" control port has accepted the TCP connection.
-	Accepted bool `json:"accepted,omitempty"`
-	// Took is how long the attempt took. It is set only in PeerCheckup.Large.
-	Took time.Duration `json:"took_ns,omitzero"`
-}
+// See [kithtype.PortCheckup] for its fields.
+type PortCheckup = kithtype.PortCheckup
 
 // Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
 // blocks for at most six seconds, or until ctx ends. Ports that have not answered by then count as
 // silent. If the disk hangs, Checkup waits three seconds for the disk, even after ctx has ended. In
 // a busy program, both of these waits grow with [ConsensusStatus].SchedulingDelay.
-func (n *Node) Checkup(ctx context.Context) Checkup { return n.newCheckup(n.health.Checkup(ctx)) }
-
-// newCheckup converts c to the public type.
-func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
-	status := n.newStatus(c)
-	return Checkup{
-		Status:          status,
-		Consensus:       status.Consensus,
-		SyncP99:         c.SyncP99,
-		DiskRecovered:   c.DiskRecovered,
-		Faults:          c.Faults,
-		Warnings:        c.Warnings,
-		StateLimit:      c.StateLimit,
-		LockBytes:       c.LockBytes,
-		LockLimit:       c.LockLimit,
-		EventBytes:      c.EventBytes,
-		DiskFree:        c.DiskFree,
-		OpenFiles:       c.OpenFiles,
-		MaxFiles:        c.MaxFiles,
-		MemoryLimit:     c.MemoryLimit,
-		MemoryCollected: c.MemoryCollected,
-		ElectionTimeout: c.ElectionTimeout,
-		SessionTTL:      c.SessionTTL,
-		Load:            c.Load,
-		Locations:       slices.Clone(c.Locations),
-		Peers:           newPeerCheckups(c.Peers),
-		Time:            c.Time,
-	}
+func (n *Node) Checkup(ctx context.Context) Checkup {
+	c := n.health.Checkup(ctx)
+	c.Status = n.newStatus(c)
+	c.Consensus, c.Locations, c.Peers = c.Status.Consensus, slices.Clone(c.Locations), append([]PeerCheckup{}, c.Peers...)
+	return c
 }
 
 // CheckPeers tries to reach the named peers or observers on each port, as [Node.Checkup] does. It
@@ -153,24 +37,7 @@ func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
 // unknown, or if ctx ends before its turn. The ports in the result for such a name have an empty
 // Address.
 func (n *Node) CheckPeers(ctx context.Context, names ...string) []PeerCheckup {
-	return newPeerCheckups(n.health.CheckPeers(ctx, names))
-}
-
-func newPeerCheckups(all []kithtype.PeerCheckup) []PeerCheckup {
-	checked := []PeerCheckup{}
-	for _, p := range all {
-		checked = append(checked, PeerCheckup{
-			Name:     p.Name,
-			Gossip:   p.Gossip,
-			Control:  PortCheckup(p.Control),
-			Packets:  PortCheckup(p.Packets),
-			Messages: PortCheckup(p.Messages),
-			Large:    PortCheckup(p.Large),
-			Lookup:   PortCheckup(p.Lookup),
-			Observer: p.Observer,
-		})
-	}
-	return checked
+	return n.health.CheckPeers(ctx, names)
 }
 
 // handleCheckup serves the checkup to other nodes.

@@ -11,24 +11,9 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// TimelineEvent is something that has happened in the cluster, such as an election, a lost session
-// or a full disk.
-type TimelineEvent struct {
-	// Time is when the node noticed the event, by its own clock.
-	Time time.Time `json:"time"`
-	// Kind says what the event is about.
-	Kind TimelineKind `json:"kind"`
-	// Nodes are the nodes that noticed the event. It is empty for events that all nodes learn from
-	// the log or from an election.
-	Nodes []string `json:"nodes,omitempty"`
-	// Text describes the event for people. Its wording can change between releases.
-	Text string `json:"text"`
-	// Cause says why the event happened, "" if the node does not know.
-	Cause string `json:"cause,omitempty"`
-	// ID is the same on all nodes for an event that all nodes learn of. It is "" for events that a
-	// node noticed by itself.
-	ID string `json:"id,omitempty"`
-}
+// TimelineEvent is something that has happened in the cluster, such as an election.
+// See [kithtype.TimelineEvent] for its fields.
+type TimelineEvent = kithtype.TimelineEvent
 
 // TimelineKind says what a [TimelineEvent] is about. Later releases may add kinds.
 type TimelineKind = kithtype.TimelineKind
@@ -62,13 +47,7 @@ const (
 // Timeline returns the events that this node has seen after the given time, oldest first. The node
 // keeps the latest 256 events of each kind, and none from before its start. Timeline does not
 // block. The caller must not change the Nodes of an event.
-func (n *Node) Timeline(after time.Time) []TimelineEvent {
-	var events []TimelineEvent
-	for _, e := range n.timeline.Since(after) {
-		events = append(events, TimelineEvent(e))
-	}
-	return events
-}
+func (n *Node) Timeline(after time.Time) []TimelineEvent { return n.timeline.Since(after) }
 
 // WatchTimeline streams the events of [Node.Timeline], and then each new event. The stream ends
 // when ctx ends, or with [ErrClosed] when the node has ended. A reader that is too slow misses
@@ -80,7 +59,7 @@ func (n *Node) WatchTimeline(ctx context.Context, after time.Time) iter.Seq2[Tim
 		defer context.AfterFunc(n.ctx, cancel)()
 
 		for e := range n.timeline.Watch(watching, after) {
-			if !yield(TimelineEvent(e), nil) {
+			if !yield(e, nil) {
 				return
 			}
 		}

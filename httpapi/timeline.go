@@ -71,11 +71,7 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 
 	slices.Sort(silent)
 	silent, _ = fleet.SplitObservers(silent) // one that has gone is no problem
-	all := Timeline{Events: []kith.TimelineEvent{}, Silent: orEmpty(silent)}
-	for _, e := range timeline.Merge(nodes...) {
-		all.Events = append(all.Events, kith.TimelineEvent(e))
-	}
-	return reply(w, all)
+	return reply(w, Timeline{Events: orEmpty(timeline.Merge(nodes...)), Silent: orEmpty(silent)})
 }
 
 // ParseSince reads a time as the API does: in the form of RFC 3339, or as a duration before now.

@@ -9,28 +9,33 @@ import (
 type Checkup struct {
 	// Status is the node's status at the start of the checkup.
 	Status Status `json:"status"`
-	// Consensus is the node's part in Raft.
+	// Consensus duplicates Status.Consensus, which JSON omits.
 	Consensus *ConsensusStatus `json:"consensus"`
-	// SyncP99 is Consensus.SyncP99, which JSON omits, less what waits for a processor explain.
+	// SyncP99 is the 99th percentile of recent fsync times, corrected for a busy program. It
+	// excludes the time that the node probably spent waiting for a processor. Consensus.SyncP99,
+	// which JSON omits, includes that time.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
-	// DiskRecovered reports that SyncP99 is high only because of former fsyncs: none has been slow
-	// for 20 s. From its third stall on, a disk must stay fast three times as long as between the
-	// stalls, up to an hour. An idle node tests a slow disk with one small fsync every few seconds.
+	// DiskRecovered reports that the disk is fast again, although SyncP99 is still high because of
+	// earlier fsyncs. A disk has recovered when no fsync has been slow for 20 s. After three or
+	// more stalls, the disk must stay fast for longer: three times the interval between the stalls,
+	// up to an hour. An idle node tests a slow disk with one small fsync every few seconds.
 	DiskRecovered bool `json:"disk_recovered,omitempty"`
 
-	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum,
-	// and the other reasons why it is not ready.
+	// Faults are the problems of this node itself, including every reason why it is not ready.
+	// Unlike Status.Problems, Faults omits problems of other nodes and of the quorum.
 	Faults []string `json:"faults"`
 	// Warnings describe parts of this node's configuration that work now and may fail later.
 	Warnings []string `json:"warnings,omitempty"`
 
 	// StateLimit is the quota for Consensus.StateBytes, 0 if the node does not know it.
 	StateLimit uint64 `json:"state_limit"`
-	// LockBytes is the part of Consensus.StateBytes that locks, groups, shards, sessions and events
-	// take. Their quota, LockLimit, is on top of StateLimit. Both are 0 if the node does not know them.
+	// LockBytes is the part of Consensus.StateBytes that is used by locks, groups, shards, sessions
+	// and the events of kith.Node.Event. LockLimit is the quota for LockBytes, and is in addition to
+	// StateLimit. Both fields are 0 if the node does not know the values.
 	LockBytes uint64 `json:"lock_bytes,omitempty"`
 	LockLimit uint64 `json:"lock_limit,omitempty"`
-	// EventBytes is the part of LockBytes that gives way to locks: the events, from feature level 4 on.
+	// EventBytes is the part of LockBytes that the cluster frees when locks need the space. From
+	// feature level 4 on, that is the size of the events.
 	EventBytes uint64 `json:"event_bytes,omitempty"`
 	// DiskFree is how many bytes the node can still write to the file system of its state
 	// directory, -1 if that is unknown.
@@ -39,23 +44,25 @@ type Checkup struct {
 	OpenFiles int `json:"open_files"`
 	// MaxFiles is how many file descriptors the process may use, 0 if that is unknown.
 	MaxFiles int `json:"max_files"`
-	// MemoryLimit is how many bytes the process may use: the limit of its cgroup, or ten ninths of
-	// GOMEMLIMIT if that is less. It is 0 if there is no limit, or it is unknown. MemoryCollected
-	// reports whether the garbage collector keeps to it.
+	// MemoryLimit is how many bytes the process may use: the limit of its cgroup, or GOMEMLIMIT
+	// divided by 0.9 if that is less. It is 0 if there is no limit, or the limit is unknown.
+	// MemoryCollected reports whether GOMEMLIMIT makes the garbage collector stay within the limit.
 	MemoryLimit     int64 `json:"memory_limit,omitempty"`
 	MemoryCollected bool  `json:"memory_collected,omitempty"`
 	// ElectionTimeout and SessionTTL are the node's settings, 0 before release 0.5.0.
 	ElectionTimeout time.Duration `json:"election_timeout_ns,omitzero"`
 	SessionTTL      time.Duration `json:"session_ttl_ns,omitzero"`
-	// Load says how busy the node is, and with whose work.
+	// Load says how busy the node is, and which clients and keys cause the load. It contains the
+	// names of clients and the prefixes of keys.
 	Load Load `json:"load,omitzero"`
 	// Locations say where the node has found its peers file, its key and its state directory, and
-	// why. Releases before 0.8.0 have none.
+	// why it chose them. Releases before 0.8.0 report no locations.
 	Locations []Location `json:"locations,omitempty"`
 
-	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
-	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a
-	// cluster of up to nine nodes, the observers follow.
+	// Peers are the other nodes of the peers list, sorted by PID. If the list has more than nine
+	// peers, Peers has only some of them. It has all voters and the first nine peers of the list,
+	// plus up to 16 others that are missing or unreachable. If the cluster has at most nine nodes,
+	// Peers also has the observers, at the end.
 	Peers []PeerCheckup `json:"peers"`
 	// Time is the node's clock at the end of the checkup.
 	Time time.Time `json:"time"`
@@ -65,19 +72,21 @@ type Checkup struct {
 type PeerCheckup struct {
 	// Name is the peer's name.
 	Name string `json:"name"`
-	// Gossip is the status that gossip reports, "" for a peer that it has never seen.
+	// Gossip is the status that gossip reports, "" for a peer that gossip has never seen.
 	Gossip string `json:"gossip"`
-	// Control is the control port over TCP.
+	// Control is the result for the control port over TCP.
 	Control PortCheckup `json:"control"`
-	// Packets is the control port over UDP. It is empty if no port of the peer answers.
+	// Packets is the result for the control port over UDP. It is empty if no port of the peer
+	// answers.
 	Packets PortCheckup `json:"packets"`
-	// Messages is the message port. It is empty if no port of the peer answers.
+	// Messages is the result for the message port. It is empty if no port of the peer answers.
 	Messages PortCheckup `json:"messages"`
-	// Large is the control port over TCP with large packets. It is empty unless Control answers,
-	// and for a peer of an earlier release.
+	// Large is the result of sending large packets to the control port over TCP. It is empty if
+	// that port does not answer, or if the peer runs a release without this check.
 	Large PortCheckup `json:"large,omitzero"`
-	// Lookup is the peer's host name in DNS, empty if it is listed by its IP address. Its Failure
-	// can also be "unknown" (there is no such name) or "stale" (the peer runs at another address).
+	// Lookup is the result of resolving the peer's host name. It is empty if the peer is listed by
+	// its IP address. Its Failure can also be "unknown" (there is no such name) or "stale" (the
+	// peer runs at another address).
 	Lookup PortCheckup `json:"lookup,omitzero"`
 	// Observer reports whether the peer is an observer.
 	Observer bool `json:"observer,omitempty"`

@@ -6,9 +6,12 @@ import "time"
 type ConsensusStatus struct {
 	// ClusterID identifies the Raft group. It is "" before the bootstrap.
 	ClusterID string `json:"cluster_id"`
-	// State is "bootstrapping" or "joining" before the node has a replica; "leader", "follower",
-	// "candidate", "learner", "observer" or "stalled" with one; and "not a member", "lost" or
-	// "halted" if it takes no part.
+	// State is one of:
+	//
+	//   - "bootstrapping" or "joining", before the node has a replica of the state;
+	//   - "leader", "follower", "candidate", "learner", "observer" or "stalled", once it has a
+	//     replica;
+	//   - "not a member", "lost" or "halted", if it takes no part in Raft.
 	State string `json:"state"`
 	// Waiting names the peers that the bootstrap waits for, each with the reason.
 	Waiting []string `json:"waiting,omitempty"`
@@ -20,7 +23,7 @@ type ConsensusStatus struct {
 	RaftID uint64 `json:"raft_id"`
 	// Members are the members of the Raft group, sorted by Raft ID.
 	Members []ConsensusMember `json:"members"`
-	// Observer reports whether this node is an observer. Its RaftID is 0.
+	// Observer reports whether this node is an observer. An observer's RaftID is 0.
 	Observer bool `json:"observer,omitempty"`
 	// Feeder is the name of the voter that sends this observer the log, "" while none does.
 	Feeder string `json:"feeder,omitempty"`
@@ -52,7 +55,7 @@ type ConsensusStatus struct {
 	Syncs uint64 `json:"syncs"`
 	// SyncTime is the total duration of those fsyncs.
 	SyncTime time.Duration `json:"-"`
-	// SlowSyncs is how many of them took more than 100 ms.
+	// SlowSyncs is how many of those fsyncs took more than 100 ms.
 	SlowSyncs uint64 `json:"-"`
 
 	// StateQuota is the limit of StateBytes; see [Limits].
@@ -63,51 +66,57 @@ type ConsensusStatus struct {
 	// Ticked is when this node's Raft loop last ran, zero before there is a replica. The loop runs
 	// 20 times per second, unless the node is stalled.
 	Ticked time.Time `json:"-"`
-	// Stalled is how long the loop or the disk has finished no work, 0 if that is less than three
-	// seconds. Otherwise State is "stalled", Leader is "", Problem names the cause, and the other
-	// fields can be that old.
+	// Stalled is how long the Raft loop or the disk has made no progress, or 0 if that is less than
+	// three seconds. While Stalled is not 0, State is "stalled", Leader is "", and Problem names
+	// the cause. The other fields may still have their values from before the stall.
 	Stalled time.Duration `json:"stalled_ns,omitzero"`
 	// Behind is how long this node has known of committed entries that it has not applied, 0 if
-	// that is less than three seconds. Its local reads and watches are at least that old.
+	// that is less than three seconds. Local reads and watches on this node return data that is at
+	// least that old.
 	Behind time.Duration `json:"behind_ns,omitzero"`
-	// WriteWait is how long writes through this node have waited without any being committed,
-	// although there is a leader. It is 0 for the first five seconds, and longer for large values.
+	// WriteWait is how long writes through this node have been stuck: there is a leader, but none
+	// of them has been committed. It stays 0 for the first five seconds of the wait, or longer if
+	// the writes have large values.
 	WriteWait time.Duration `json:"write_wait_ns,omitzero"`
 	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
-	// than a majority stores them. That is no fault of this node, and WriteWait is 0 meanwhile.
+	// than a majority can store them. This node is not at fault, so WriteWait stays 0.
 	Overloaded bool `json:"overloaded,omitempty"`
 	// SchedulingDelay is how long this node waits for a processor each time that a message arrives,
 	// usually because the program keeps all processors busy. It is 0 below 15 ms.
 	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
-	// StretchedTTL is how long the takeover of this node's locks can take after a silent failure,
-	// while that is more than its SessionTTL. Otherwise it is 0.
+	// StretchedTTL is the TTL of this node's session while it is stretched beyond
+	// Config.SessionTTL, and 0 otherwise. If the node fails silently, other nodes wait that long
+	// for its locks.
 	StretchedTTL time.Duration `json:"stretched_ttl_ns,omitzero"`
-	// StretchedBy names the node for which a session of this node stretches, and StretchCause says why, in
-	// words. Both are "" if no session would stretch, or if this node does not know the cause.
+	// StretchedBy names the slow node that causes this node to stretch its session's TTL, and
+	// StretchCause describes why that node is slow. Both fields are set even if this node has no
+	// session at the moment. Both are "" if there is no need to stretch, or if this node does not
+	// know the cause.
 	StretchedBy  string `json:"stretched_by,omitempty"`
 	StretchCause string `json:"stretch_cause,omitempty"`
 	// Queue describes the writes that wait on this node.
 	Queue WriteQueue `json:"-"`
-	// Stranded names the learners and observers that reach this voter and not the leader, sorted.
+	// Stranded names the learners and observers that can reach this voter but not the leader,
+	// sorted.
 	Stranded []string `json:"stranded,omitempty"`
 	// DiskFull reports whether the node waits for space on its disk, or for another resource that
 	// it needs to write its log.
 	DiskFull bool `json:"disk_full,omitempty"`
-	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs count in
-	// that time. It can step back after an outage.
+	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs are measured
+	// by that clock. The estimate can step back after an outage.
 	AgreedTime uint64 `json:"-"`
 	// Pending says what the leader waits for before it changes the members. Only the leader sets it.
 	Pending []string `json:"pending,omitempty"`
-	// RefusalsForged is set after a node was reported as crashed, because connections to it were
-	// refused, and turned out to be alive. From then on, sessions of crashed nodes end by timeout,
-	// until you call Node.TrustRefusals.
+	// RefusalsForged is set after a false crash report: a node was reported as crashed because
+	// connections to it were refused, but the node turned out to be alive. From then on, sessions
+	// of crashed nodes end by timeout, until you call kith.Node.TrustRefusals.
 	RefusalsForged bool `json:"refusals_forged,omitempty"`
-	// UndetectableCrashes has the nodes whose locks may pass on only after the session's TTL when they
-	// crash, as behind a proxy: for each name, the reason in words. A voter reports on all nodes, and
-	// any other node only on itself.
+	// UndetectableCrashes maps the names of nodes to the reason why the cluster might not detect
+	// their crash, such as a proxy. The locks of such a node may then stay held for the session's
+	// TTL. A voter reports on all nodes, and any other node only on itself.
 	UndetectableCrashes map[string]string `json:"undetectable_crashes,omitempty"`
-	// FeatureLevel is the cluster's feature level, 0 before there is a replica. Releases that do
-	// not support it cannot be members.
+	// FeatureLevel is the cluster's feature level, 0 before there is a replica. A node whose
+	// release does not support this level cannot be a member.
 	FeatureLevel uint64 `json:"feature_level,omitzero"`
 	// Problem says what keeps the node from working, "" if nothing does.
 	Problem string `json:"problem,omitempty"`
@@ -125,8 +134,8 @@ type Counts struct {
 	Groups int `json:"groups"`
 }
 
-// ConsensusObserver is an observer that the cluster has registered. For a few seconds after one was
-// replaced, two can have the same name.
+// ConsensusObserver is an observer that the cluster has registered. For a few seconds after an
+// observer was replaced, the old and the new one can both be listed, with the same name.
 type ConsensusObserver struct {
 	// Name is the observer's name.
 	Name string `json:"name"`
@@ -134,7 +143,7 @@ type ConsensusObserver struct {
 	Addr string `json:"addr"`
 	// MessagePort is where it receives messages, 0 if it does not.
 	MessagePort uint16 `json:"message_port,omitzero"`
-	// Incarnation identifies its start.
+	// Incarnation identifies this run of the observer, and changes with every start.
 	Incarnation Incarnation `json:"incarnation"`
 }
 
@@ -154,8 +163,9 @@ type ConsensusMember struct {
 	// Learner reports whether the member has a full copy of the state and no vote.
 	Learner bool `json:"learner"`
 	// Connected reports whether this node has a connection to the member. Between voters, and
-	// between the leader and a learner, the member must also have been heard from recently: one
-	// that is paused or waits for its disk does not count. Two nodes that do not vote have none.
+	// between the leader and a learner, the member must also have been heard from recently. So
+	// Connected is false for a member that is paused or waits for its disk. Nodes that do not vote
+	// are never connected to each other.
 	Connected bool `json:"connected"`
 	// FeatureLevel is the highest level that the member supports, 0 without a connection to it.
 	FeatureLevel uint64 `json:"feature_level,omitzero"`
@@ -166,18 +176,19 @@ type ConsensusMember struct {
 	Lag uint64 `json:"lag,omitzero"`
 	// Active reports whether the member has answered recently. Only the leader sets it.
 	Active bool `json:"active,omitzero"`
-	// Verdict is "works", "lags" (it stores entries, seconds after the majority), "stuck" (it answers
-	// and stores nothing) or "silent". Only the leader sets it, since release 0.6.0.
+	// Verdict is the leader's assessment of the member: "works", "lags" (it stores entries seconds
+	// after the majority does), "stuck" (it answers, but stores nothing) or "silent". Only a leader
+	// with release 0.6.0 or later sets it.
 	Verdict string `json:"verdict,omitempty"`
 	// Cause says why the member is stuck, and what to check.
 	Cause string `json:"cause,omitempty"`
 	// Failing is how long the member has been stuck or silent under this leader.
 	Failing time.Duration `json:"failing_ns,omitzero"`
-	// Reach is the number of voters that this voter last reported to reach, including itself, 0 if
-	// unknown. Only the leader sets it, for the other voters.
+	// Reach is the number of voters that this member can reach, including itself, according to its
+	// last report. It is 0 if that is unknown. Only the leader sets it, and only for the other
+	// voters.
 	Reach int `json:"reach,omitzero"`
-	// SchedulingDelay is the member's scheduling delay, as far as it has reported one to the answering
-	// node.
+	// SchedulingDelay is the scheduling delay that the member has reported to this node, or 0.
 	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
 	// SnapshotSent is how many bytes of a snapshot the member has received so far.
 	SnapshotSent int64 `json:"snapshot_sent,omitzero"`

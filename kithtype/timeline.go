@@ -18,7 +18,7 @@ type TimelineEvent struct {
 	Text string `json:"text"`
 	// Cause says why the event happened, "" if the node does not know.
 	Cause string `json:"cause,omitempty"`
-	// ID is the same on all nodes for an event that all of them learn. It is "" for events that a
+	// ID is the same on all nodes for an event that all nodes learn of. It is "" for events that a
 	// node noticed by itself.
 	ID string `json:"id,omitempty"`
 }
