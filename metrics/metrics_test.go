@@ -11,13 +11,11 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/duty"
-	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/metrics"
-	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -39,10 +37,6 @@ func (fakeNode) Status() kith.Status {
 }
 
 func (fakeNode) DroppedLogRecords() uint64 { return 6 }
-
-func (fakeNode) ShardSets() ([]shard.Status, error) { return nil, nil }
-func (fakeNode) ShardStats() []shard.Stats          { return nil }
-func (fakeNode) Sys() remote.Replica                { return nil }
 
 func (fakeNode) Duties() *duty.Host {
 	host := duty.NewHost()
