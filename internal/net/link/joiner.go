@@ -9,8 +9,9 @@ import (
 // Joiner dials control ports for a node that has none yet. Its methods are safe for concurrent use.
 type Joiner struct{ link *Link }
 
-// NewJoiner returns a Joiner. Of cfg it uses Network, Name, Incarnation, Feature, Key, Late and Cluster,
-// which may be "". former is the control address that the node had in an earlier run, if any.
+// NewJoiner returns a Joiner. Of cfg it uses Network, Name, Incarnation, Feature,
+// OldestFeature, Key, Late and Cluster, which may be "".
+// former is the control address that the node had in an earlier run, if any.
 func NewJoiner(cfg Config, former netip.AddrPort) (*Joiner, error) {
 	l, err := newLink(cfg)
 	if err != nil {

@@ -91,15 +91,16 @@ func (c *Config) discoveryLink(ctx context.Context, self *peers.Peer, contacts [
 	}
 
 	return link.Config{
-		Network:     c.Network,
-		Bind:        net.JoinHostPort(hostOf(bind), strconv.Itoa(int(self.Control()))),
-		Advertise:   cmp.Or(bind, likelyAddress(c.Host.Addresses)),
-		Cluster:     c.Cluster,
-		Name:        self.Name,
-		Incarnation: uint64(membership.NewIncarnation(c.Host.Now(), rand.Uint64())),
-		Feature:     c.Feature,
-		Key:         c.Key,
-		Late:        late.From(ctx),
-		Log:         c.Log,
+		Network:       c.Network,
+		Bind:          net.JoinHostPort(hostOf(bind), strconv.Itoa(int(self.Control()))),
+		Advertise:     cmp.Or(bind, likelyAddress(c.Host.Addresses)),
+		Cluster:       c.Cluster,
+		Name:          self.Name,
+		Incarnation:   uint64(membership.NewIncarnation(c.Host.Now(), rand.Uint64())),
+		Feature:       c.Feature,
+		OldestFeature: c.OldestFeature,
+		Key:           c.Key,
+		Late:          late.From(ctx),
+		Log:           c.Log,
 	}, nil
 }

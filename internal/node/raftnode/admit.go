@@ -72,7 +72,7 @@ func (n *Node) Refuse(hello link.Hello) *link.Refusal {
 
 // checkFeature returns an error if another node could not apply the log.
 func checkFeature(replica *consensus.Replica, other link.Identity) error {
-	supported, level := max(other.Feature, 1), replica.Feature()
+	supported, level := other.Feature, replica.Feature()
 	if supported >= level {
 		return nil
 	}

@@ -66,7 +66,7 @@ func (m *member) appendMembers(all []MemberStatus) []MemberStatus {
 		} else {
 			s.Connected = p.pipes.Load().up() && m.links.IsUp(p.link)
 			if p.contact.Connected {
-				s.FeatureLevel = max(p.feature, 1)
+				s.FeatureLevel = p.feature
 			}
 			if t := p.transfer; t != nil {
 				s.SnapshotSent, s.SnapshotTotal = t.sent.Load(), t.total.Load()

@@ -28,9 +28,7 @@ type peer struct {
 	contact         crash.Contact
 	link            *links.Link // nil for an observer
 
-	// feature is the feature level in its last handshake, 0 for release 0.3.0.
-	feature uint64
-	greeted bool // there was such a handshake
+	feature uint64 // the feature level in its last handshake
 
 	response    time.Duration // how long it takes to answer heartbeats
 	heartbeat   time.Duration // when its last heartbeat arrived

@@ -55,7 +55,7 @@ func (m *member) connect(to *peer) *pipes {
 
 	id, p := to.GetRaftId(), &pipes{}
 	p.fast = m.newPipe(to, p, func(addr string, other link.Identity) {
-		to.feature, to.greeted = other.Feature, true
+		to.feature = other.Feature
 		m.connected(id, addr, other)
 		m.settling.sendStops(id)
 	}, func(err error) { m.disconnected(id, err) })
