@@ -156,9 +156,9 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	if s := g.target.sentinels; s != nil {
 		defer s.follow(context.WithoutCancel(ctx))() // the last replies need the master, too
 	}
-	g.client = g.target.newClient(context.WithoutCancel(ctx), requestTimeout)
+	g.client = g.target.newClient(requestTimeout)
 	defer g.client.Close()
-	g.blocking = g.target.newClient(taking, blockTime+requestTimeout)
+	g.blocking = g.target.newClient(blockTime + requestTimeout)
 
 	calling, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)

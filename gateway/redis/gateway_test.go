@@ -277,9 +277,9 @@ func TestTakeWithoutBlockingConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	g.client = g.target.newClient(t.Context(), requestTimeout)
+	g.client = g.target.newClient(requestTimeout)
 	defer g.client.Close()
-	g.blocking = g.target.newClient(t.Context(), requestTimeout)
+	g.blocking = g.target.newClient(requestTimeout)
 	g.blocking.Close()
 
 	if entries, _, err := g.take(t.Context(), 1, 1, time.Second); err != nil || len(entries) != 1 {

@@ -112,11 +112,7 @@ func (g *Gateway) take(ctx context.Context, batch, max int, wait time.Duration) 
 		commands := g.blocking.Pipeline()
 		waited := commands.Do(running, "BLMOVE", queue, inboxStart+g.id, "LEFT", "RIGHT", blockSeconds(wait))
 		taken = g.scripts.take.EvalSha(running, commands, keys, batch, 1)
-		if _, err := commands.Exec(running); err != nil && taken.Err() == nil && taken.Val() == nil {
-			// Old versions of go-redis do not pass every error of a connection to the commands.
-			waited.SetErr(err)
-			taken.SetErr(err)
-		}
+		_, _ = commands.Exec(running) // each command gets its error
 		if ignoreNil(waited.Err()) != nil {
 			// The connection has ended, and others may, too. Or Redis is out of memory: it refuses to wait, but not to take.
 			reconnectBackoff().Sleep(ctx)

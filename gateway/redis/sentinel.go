@@ -111,7 +111,7 @@ func (s *sentinels) watchNew(ctx context.Context, running *sync.WaitGroup, addre
 
 // watch asks one Sentinel until ctx ends, or until that Sentinel is gone.
 func (s *sentinels) watch(ctx context.Context, running *sync.WaitGroup, address string) {
-	client := s.target.newSentinelClient(ctx, address)
+	client := s.target.newSentinelClient(address)
 	defer client.Close()
 	defer context.AfterFunc(ctx, func() { client.Close() })() // interrupts a read
 
