@@ -35,7 +35,6 @@ func TestRenewalsOfNodeThatIsBehind(t *testing.T) {
 		{"nothing concerns the session", grantFlag, true, 10},
 		{"a grant waits", grantFlag | 50, true, 2},
 		{"nothing arrives", grantFlag, false, 3},
-		{"the leader is of an earlier release", 1, true, 3},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			c := startSingleInBubble(t).core

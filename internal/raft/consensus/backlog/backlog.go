@@ -34,19 +34,6 @@ func (b *Backlog) Add(index uint64, at time.Duration, applied uint64) {
 	}
 }
 
-// KnownAt returns the highest index that was reported until a time, 0 if there is none.
-func (b *Backlog) KnownAt(then time.Duration) (index uint64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	for _, n := range b.notices {
-		if n.at <= then {
-			index = n.index
-		}
-	}
-	return index
-}
-
 // Age returns the time since the oldest notice that is not applied, 0 if there is none.
 func (b *Backlog) Age(applied uint64, now time.Duration) time.Duration {
 	b.mu.Lock()

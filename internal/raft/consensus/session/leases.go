@@ -164,7 +164,12 @@ func (l *Leases) Renew(m *state.Machine, received time.Duration, requests []Requ
 		default:
 			held.asked, held.extra = n.TTL, 0
 			held.deadline = max(held.deadline, received+l.leaseTime(cmp.Or(n.TTL, held.ttl)))
-			confirmed = append(confirmed, Renewal{m.LastGrant(n.Session) | grantFlag, n.Nonce}, n.Renewal)
+
+			grant := m.LastGrant(n.Session)
+			if mutation.Bug(mutation.LagEndsSession) {
+				grant = m.Revision()
+			}
+			confirmed = append(confirmed, Renewal{grant | grantFlag, n.Nonce})
 		}
 	}
 

@@ -52,10 +52,8 @@ type Progress struct {
 	Condition condition.Condition
 	// BehindWrites says that renewals travel behind overdue writes.
 	BehindWrites bool
-	// Lag is how far a sound node may be behind the commit, and DueIndex the highest index that this one
-	// knew to be committed that long ago.
+	// Lag is how far a sound node may be behind the commit.
 	Lag       time.Duration
-	DueIndex  uint64
 	Allowance Allowance
 }
 

@@ -47,11 +47,8 @@ func (s *Session) Renew(ctx context.Context) error {
 // confirmed takes the answer to a renewal.
 func (s *Session) confirmed(requested, ttl time.Duration, answer uint64) {
 	s.renewed(requested, ttl)
-	if answer&grantFlag == 0 || mutation.Bug(mutation.LagEndsSession) {
-		s.owed.Store(s.all.host.Progress().DueIndex)
-	} else if !mutation.Bug(mutation.RenewWithoutGrant) {
-		_, revision := s.all.position()
-		s.grants.Add(answer&^grantFlag, s.all.cfg.Clock(), revision)
+	if !mutation.Bug(mutation.RenewWithoutGrant) {
+		s.grants.Add(answer&^grantFlag, s.all.cfg.Clock(), s.all.revision())
 	}
 }
 
@@ -61,15 +58,13 @@ func (s *Session) mayRenew() bool {
 	if p.Condition.Has(condition.Hung|condition.Unfed) && !mutation.Bug(mutation.RenewWithoutApplying) {
 		return false
 	}
-
-	index, revision := s.all.position()
-	return index >= s.owed.Load() && s.grants.Age(revision, s.all.cfg.Clock()) < p.Lag
+	return s.grants.Age(s.all.revision(), s.all.cfg.Clock()) < p.Lag
 }
 
-// position returns what this node has applied.
-func (all *Manager) position() (index, revision uint64) {
-	all.host.View(func(m *state.Machine) { index, revision = m.Index(), m.Revision() })
-	return index, revision
+// revision returns the revision that this node has applied.
+func (all *Manager) revision() (revision uint64) {
+	all.host.View(func(m *state.Machine) { revision = m.Revision() })
+	return revision
 }
 
 // Refresh asks the leader about renewals through other nodes, so that Left counts them. It does not

@@ -14,10 +14,8 @@ type Renewal struct {
 // see an unknown session, and ignore the value.
 const (
 	// ageFlag asks how long ago the session was renewed. The answer has that age in microseconds.
-	// Leaders answer since release 0.5.0.
 	ageFlag = 1 << 63
-	// grantFlag marks a confirmation that has the session's state.Machine.LastGrant. Since release
-	// 0.6.0, leaders send it before the plain one.
+	// grantFlag marks a confirmation that has the session's state.Machine.LastGrant.
 	grantFlag = 1 << 62
 	// ttlFlag marks a value that adds to the request before it: its TTL in milliseconds, and its Term
 	// in place of the nonce.

@@ -37,10 +37,8 @@ type Session struct {
 	until atomic.Int64
 	ended chan struct{}
 
-	// grants has the revisions of grants and revocations that leaders have reported. Those up to
-	// release 0.5.0 report none: then owed is the index that the next renewal waits for.
+	// grants has the revisions of grants and revocations that leaders have reported.
 	grants backlog.Backlog
-	owed   atomic.Uint64
 }
 
 func (all *Manager) newSession(id uint64, ttl time.Duration) *Session {
