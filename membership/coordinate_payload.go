@@ -8,7 +8,7 @@ import (
 )
 
 // The answer to a probe carries the coordinate of its sender: payloadVersion, then a wireCoordinate
-// in big-endian order. Nodes of release 0.3.0 send nothing there, and ignore what they receive.
+// in big-endian order.
 const (
 	payloadVersion = 1
 	dimensions     = 8

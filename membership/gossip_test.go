@@ -276,19 +276,17 @@ func TestMetaFits(t *testing.T) {
 }
 
 // TestLongVersionLeavesRoomForTags: tags and a zone that fit beside a short version fit beside any.
-func TestLongVersionLeavesRoomForTags(t *testing.T) {
-	self := Self{PID: 1, Incarnation: 1, Version: "0.9.0", Zone: strings.Repeat("z", 63)}
-	former := startAlone(t, self)
+func TestUpgradeLeavesRoomForTags(t *testing.T) {
+	self := Self{PID: 1, Incarnation: 1, Version: "1.0.0", Zone: strings.Repeat("z", 63)}
+	before := startAlone(t, self)
 
 	self.Tags = map[string]string{"k": strings.Repeat("v", MaxTags)}
-	for !strings.Contains(string(former.metaWith(self.Tags, true)), self.Version) {
+	for before.checkSize(self.Tags) != nil {
 		self.Tags["k"] = self.Tags["k"][1:]
 	}
 
-	for version, want := range map[string]string{"0.10.0-dev": "0.10.0-dev", "0.10.0-rc.1+modified": "0.10"} {
-		self.Version = version
-		if m := startAlone(t, self).Members()[0]; !maps.Equal(m.Tags, self.Tags) || m.Version != want {
-			t.Errorf("with the version %s, the member is %+v", version, m)
-		}
+	self.Version = "1.10.0-rc.1"
+	if m := startAlone(t, self).Members()[0]; !maps.Equal(m.Tags, self.Tags) || m.Version != self.Version {
+		t.Errorf("after the upgrade, the member is %+v", m)
 	}
 }

@@ -17,7 +17,6 @@ import (
 
 const (
 	// A notice is noticeKind, the delay in milliseconds as a uint32, and the name of its sender.
-	// Releases up to 0.6.0 ignore it.
 	noticeKind, noticeHead = 1, 5
 
 	// refuteHops allows for a report that reaches its subject through another node, and the same

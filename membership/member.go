@@ -53,8 +53,7 @@ type Member struct {
 	Since  time.Time
 	// Incarnation changes with every start of the member.
 	Incarnation Incarnation
-	// Version is the release of kith that the member runs, "" if unknown. It has only its first two
-	// numbers if the tags and the zone leave no more room.
+	// Version is the release of kith that the member runs, "" if unknown.
 	Version string
 	// Tags are the member's own labels; nil when it has none.
 	Tags map[string]string
@@ -72,8 +71,7 @@ type Member struct {
 	// Observer marks a node that is in no peers list and never votes; see kith's Config.Observer.
 	// It is forgotten as soon as it has left or failed, and is never marked as Unreachable.
 	Observer bool
-	// Feature is the highest feature level that the member supports. It is 0 if unknown, and for
-	// release 0.3.0, which does not announce it.
+	// Feature is the highest feature level that the member supports. It is 0 if unknown.
 	Feature uint64
 
 	ownZone string // the one that it announces

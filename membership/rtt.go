@@ -16,7 +16,7 @@ import (
 // member, which is every n probe intervals in a cluster of n.
 //
 // The error matches [ErrUnknownMember] or [ErrNoCoordinate]. A member has no coordinate if it has
-// left or failed, was not probed yet, runs release 0.3.0, or sends invalid ones.
+// left or failed, was not probed yet, or sends invalid ones.
 func (g *Gossip) EstimateRTT(a, b string) (time.Duration, error) {
 	if m, _ := g.members.get(a); a == b && m.isRunning() {
 		return 0, nil
