@@ -24,8 +24,7 @@ type AddOptions struct {
 }
 
 // Add adds delta to the number in a key, as [kv.Store.Add] does. If the sum would pass a bound, the
-// error contains a [*kv.BoundError]. While the agent or another node runs release 0.9.0 or an earlier
-// one, the error matches [kv.ErrInvalid].
+// error contains a [*kv.BoundError].
 //
 // The client never repeats an Add whose outcome is unknown, because that could count twice. The error
 // then matches [ErrUnknown].

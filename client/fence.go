@@ -13,8 +13,7 @@ import (
 //
 // The cluster checks the fences when it commits a change. If one does not hold, the error matches
 // [kv.ErrNotHeld] and nothing was changed. If the holder's context has ended, the error can also be
-// its cause. An agent older than 0.5.0 rejects the request with an error that matches
-// [kv.ErrInvalid]. Changes through a nil or zero Fenced fail with that error too.
+// its cause. Changes through a nil or zero Fenced fail with [kv.ErrInvalid].
 type Fenced struct {
 	c      *Client
 	fences []string

@@ -95,8 +95,7 @@ type FunctionOptions struct {
 	DrainTimeout time.Duration
 	// Ready, if not nil, is called when the agent's node offers the function.
 	Ready func()
-	// InOrder keeps the order of waiting calls under overload, see [transport.InOrder]. Agents before
-	// release 0.6.0 always keep the order, and refuse the option.
+	// InOrder keeps the order of waiting calls under overload, see [transport.InOrder].
 	InOrder bool
 }
 

@@ -118,8 +118,7 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (kv.
 	return c.ListDelimited(ctx, prefix, "", after, limit)
 }
 
-// ListDelimited is List for one level of a hierarchy: see [kv.Delimiter]. Agents before release
-// 0.5.0 refuse a delimiter with [kv.ErrInvalid].
+// ListDelimited is List for one level of a hierarchy: see [kv.Delimiter].
 func (c *Client) ListDelimited(ctx context.Context, prefix, delimiter, after string, limit int) (kv.Page, error) {
 	r := c.list(prefix, delimiter, after, limit)
 	r.query.Set("values", "true")
@@ -161,7 +160,7 @@ func (c *Client) list(prefix, delimiter, after string, limit int) request {
 	query.Set("prefix", prefix)
 	query.Set("after", after)
 	query.Set("limit", strconv.Itoa(max(limit, 0)))
-	if delimiter != "" { // earlier releases do not know the parameter
+	if delimiter != "" {
 		query.Set("delimiter", delimiter)
 	}
 	return request{op: "list", name: prefix, path: "/data", query: query}

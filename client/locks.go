@@ -286,17 +286,14 @@ func (s *Session) leave(ctx context.Context, r request) error {
 // fails, renewals still report a revocation, and the deadline still ends the context in time.
 //
 // The stream has a connection of its own, on which nothing else can delay it. If the agent has no
-// room for that, it shares one, which agents before release 0.8.0 refuse.
+// room for that, it shares one.
 func (h *heldSlot) follow() {
-	shared, mayShare := false, h.session.c.shared != nil
+	shared := false
 	for {
 		err := h.watch(shared)
-		if mayShare && !shared && errors.Is(err, ErrOverloaded) {
+		if h.session.c.shared != nil && !shared && errors.Is(err, ErrOverloaded) {
 			shared = true
 			continue
-		}
-		if e, ok := errors.AsType[*ReplyError](err); ok && e.Code == http.StatusHTTPVersionNotSupported {
-			shared, mayShare = false, false
 		}
 
 		if !wakeup.Sleep(h.ctx, 200*time.Millisecond) {

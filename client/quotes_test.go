@@ -1,54 +1,25 @@
 package client_test
 
 import (
-	"errors"
-	"net"
-	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/kith-go/kith/client"
 )
 
-func TestMalformedAddressesInQuotes(t *testing.T) {
-	for _, list := range []string{`"a:1"`, `"a:1,b:2,c:3"`, `"http://a,b,c"`, `a:1,"b:2"`} {
+func TestAddressesInQuotes(t *testing.T) {
+	for _, list := range []string{
+		`""`, `"a"`, `"a":1`, `"a:1"`, `'a,b'`, `"a,b,c"`, `"a","b"`, `"a:1,b:2,c:3"`, `"http://a,b,c"`, `a:1, "b:2"`, `"unix:/a/api"`,
+	} {
 		if _, err := client.New(list, ""); err == nil || !strings.Contains(err.Error(), "in quotes") {
 			t.Errorf("%s: the error is %v", list, err)
 		}
 	}
-}
 
-// noHosts is a transport that finds no host.
-type noHosts struct{}
-
-func (noHosts) RoundTrip(r *http.Request) (*http.Response, error) {
-	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: &net.DNSError{Name: r.URL.Hostname(), Err: "no such host", IsNotFound: true}}
-}
-
-// A program may work without its agent, or have a transport that ignores the host. So quotes in a
-// host name fail the calls that do not find it, and not New.
-func TestHostsInQuotes(t *testing.T) {
-	for list, quoted := range map[string]bool{
-		`""`:              true,
-		`"a"`:             true,
-		`"a":1`:           true,
-		`'a,b'`:           true,
-		`"a","b","c"`:     true,
-		`"a,b,c"`:         true,
-		`"unix:/a/api"`:   true,
-		`a,b`:             false,
-		`http://a/ann's`:  false,
-		`unix:/ann's/api`: false,
-	} {
-		c, err := client.New(list, "", client.WithTransport(noHosts{}))
+	for _, list := range []string{`http://a/ann's`, `unix:/ann's/api`} {
+		c, err := client.New(list, "")
 		if err != nil {
-			t.Errorf("%s: %v", list, err)
-			continue
-		}
-
-		_, err = c.Status(t.Context())
-		if _, ok := errors.AsType[*client.UnreachableError](err); !ok || strings.Contains(err.Error(), "in quotes") != quoted {
-			t.Errorf("%s: the error is %v", list, err)
+			t.Fatalf("%s: %v", list, err)
 		}
 		c.Close()
 	}

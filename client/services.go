@@ -26,8 +26,7 @@ type Services struct {
 }
 
 // Services returns the registry with which programs announce their addresses, and find each other.
-// Each registration has a session of its own, and lasts until it is closed. Registering works with
-// agents of any release; listing and watching need 0.5.0.
+// Each registration has a session of its own, and lasts until it is closed.
 func (c *Client) Services() *service.Registry {
 	return service.NewRegistry(service.Backend{
 		Get:       c.getService,

@@ -13,8 +13,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// ShardCaller calls the shards of one set. Pass it to shard.Do. That and At need an agent of release
-// 0.6.0; an older one refuses the call with kv.ErrInvalid. It is safe for concurrent use.
+// ShardCaller calls the shards of one set. Pass it to shard.Do. It is safe for concurrent use.
 type ShardCaller struct {
 	c     *Client
 	name  string

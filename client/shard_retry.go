@@ -16,8 +16,7 @@ type RetriedShards struct {
 
 // RetryShards ends the pause of these shards in quarantine, or of all if you name none, as
 // shard.Set.Retry does. It returns those that are in quarantine, and does not wait for their trials.
-// It needs an agent of release 0.6.0. Errors match shard.ErrNoWorkers, or shard.ErrInvalid for an
-// index that the set does not have.
+// Errors match shard.ErrNoWorkers, or shard.ErrInvalid for an index that the set does not have.
 func (c *Client) RetryShards(ctx context.Context, name string, indexes ...int) ([]int, error) {
 	r := request{op: "retry shards", name: name, method: http.MethodPost, path: namePath("/retry-shards/", name), repeatable: true}
 

@@ -73,12 +73,11 @@ type ShardOptions struct {
 	// Weight and DrainTimeout are the options of package shard with these names.
 	Weight       int
 	DrainTimeout time.Duration
-	// MaxShards and MinWorkers are also options of package shard. They and LoadTimeout need an agent of
-	// release 0.5.0.
+	// MaxShards and MinWorkers are also options of package shard.
 	MaxShards, MinWorkers int
 	// ReportsLoaded says that the function calls [Shard.Loaded], and makes calls wait until then.
 	// Otherwise a shard counts as loaded at once, so kith can neither limit loads nor notice one that
-	// hangs. It and MaxLoads need an agent of release 0.6.0.
+	// hangs.
 	ReportsLoaded bool
 	// LoadTimeout and MaxLoads are the options of package shard. Each implies ReportsLoaded.
 	LoadTimeout time.Duration
@@ -89,7 +88,7 @@ type ShardOptions struct {
 	// key is not UTF-8 fail.
 	Handler func(ctx context.Context, s *Shard, request transport.Message) (transport.Message, error)
 	// Machines says that the function calls shard.Machine.Serve, which then answers all calls in
-	// place of Handler. A shard loads until then. It needs an agent of release 0.6.0.
+	// place of Handler. A shard loads until then.
 	Machines bool
 	// Rehearsals and NoRehearsals are the options of package shard. With both, NoRehearsals applies.
 	Rehearsals   bool

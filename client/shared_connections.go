@@ -69,8 +69,7 @@ func (c *Client) httpClient(ctx context.Context, to *agent, r request) *http.Cli
 	return c.shared
 }
 
-// checkHTTP2 returns nil if the agent answers with HTTP/2. Those before release 0.5.0, and many
-// reverse proxies, do not.
+// checkHTTP2 returns nil if the agent answers with HTTP/2. Many reverse proxies do not.
 func (c *Client) checkHTTP2(ctx context.Context, to *agent) error {
 	ctx, cancel := context.WithTimeout(ctx, http2Timeout)
 	defer cancel()

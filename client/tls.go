@@ -9,12 +9,10 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/certfile"
-	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // handshakeTimeout limits the TLS handshake.
@@ -106,10 +104,6 @@ func tlsFailure(err error) (what, remedy string) {
 func remedyFor(base string, err error) string {
 	if _, remedy := tlsFailure(err); remedy != "" {
 		return remedy
-	}
-
-	if u, err := url.Parse(base); err == nil && strings.ContainsAny(u.Host, `"'`) {
-		return textfile.ErrQuoted.Error()
 	}
 
 	switch denied := errors.Is(err, fs.ErrPermission); {

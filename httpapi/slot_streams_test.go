@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,43 +82,4 @@ func TestHeldSlotsLeaveRoomForWatches(t *testing.T) {
 		revokeAndWait(t, node, fmt.Sprint(i), held[i])
 	}
 	wait.Until(t, "only the member has a stream", func() bool { return h.slotStreams.len()+h.sharedSlotStreams.len() == 1 })
-}
-
-// An agent of release 0.7.0 has HTTP/2, but not for slots. The holder waits for room with HTTP/1.
-func TestHeldSlotAtAgentThatSharesOnlyWatches(t *testing.T) {
-	_, node, h := oneNode(t)
-	h.slotStreams = newPlaces(node, 1)
-	keeper := newSessionKeeper(node, h.sessionPlaces, time.Minute, h.log)
-	t.Cleanup(func() {
-		for _, s := range keeper.sessions {
-			s.slots.Close()
-		}
-	})
-
-	var refused atomic.Int32
-	former := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ProtoMajor > 1 && isSlotStream(r) {
-			h.fail(w, r, refuse(http.StatusHTTPVersionNotSupported, "use HTTP/1.1"))
-			refused.Add(1)
-			return
-		}
-		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), connKey{}, newConn(nil, keeper))))
-	}))
-	former.Config.Protocols = new(http.Protocols)
-	former.Config.Protocols.SetHTTP1(true)
-	former.Config.Protocols.SetUnencryptedHTTP2(true)
-	former.Start()
-	t.Cleanup(former.Close)
-
-	_, s := quietSession(t, former.URL)
-	first := holdLock(t, s, "first")
-	wait.Until(t, "the first lock has a stream", func() bool { return h.slotStreams.len() == 1 })
-	second := holdLock(t, s, "second")
-	wait.Until(t, "the agent refuses HTTP/2", func() bool { return refused.Load() > 0 })
-
-	revokeAndWait(t, node, "first", first)
-	revokeAndWait(t, node, "second", second)
-	if n := refused.Load(); n != 1 {
-		t.Errorf("the holder has tried HTTP/2 %d times", n)
-	}
 }
