@@ -28,7 +28,6 @@
 package kithotel
 
 import (
-	"reflect"
 	"slices"
 
 	"go.opentelemetry.io/otel"
@@ -64,13 +63,6 @@ func WithPropagator(propagator propagation.TextMapPropagator) Option {
 	return func(o *options) { o.propagator = propagator }
 }
 
-// isNilOfSDK reports whether provider is a nil *TracerProvider of the SDK, as in a program in which
-// tracing is off. The methods of other types may accept a nil receiver.
-func isNilOfSDK(provider trace.TracerProvider) bool {
-	v := reflect.ValueOf(provider)
-	return v.Kind() == reflect.Pointer && v.IsNil() && v.Type().Elem().PkgPath() == "go.opentelemetry.io/otel/sdk/trace"
-}
-
 // Instrument adds tracing to the configuration of a node. Call it once, after you have set
 // config.Messages and before kith.Start. The spans enclose the middleware that config has already.
 // Other nodes of the cluster need not be instrumented.
@@ -82,7 +74,7 @@ func Instrument(config *kith.Config, opts ...Option) {
 		}
 	}
 
-	if o.provider == nil || isNilOfSDK(o.provider) {
+	if o.provider == nil {
 		o.provider = otel.GetTracerProvider()
 	}
 	m := &middleware{

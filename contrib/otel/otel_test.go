@@ -379,7 +379,7 @@ func TestPropagators(t *testing.T) {
 
 func TestNilOptions(t *testing.T) {
 	var config kith.Config
-	kithotel.Instrument(&config, nil, kithotel.WithTracerProvider((*sdktrace.TracerProvider)(nil)))
+	kithotel.Instrument(&config, nil, kithotel.WithTracerProvider(nil))
 	if m := config.Messages; len(m.Handlers) != 1 || len(m.Callers) != 1 {
 		t.Errorf("the middleware is %v and %v", m.Handlers, m.Callers)
 	}
