@@ -51,7 +51,7 @@ func (n *Node) SetTags(tags map[string]string) error {
 // the first minute after a start.
 //
 // The error matches membership.ErrUnknownMember if gossip does not know one of the nodes. It matches
-// membership.ErrNoCoordinate if a node has left or failed, has just started, or runs release 0.3.0.
+// membership.ErrNoCoordinate if a node has left or failed, or has just started.
 func (n *Node) EstimateRTT(a, b string) (time.Duration, error) { return n.gossip.EstimateRTT(a, b) }
 
 func translateViews(views iter.Seq2[membership.View, error]) iter.Seq2[membership.View, error] {

@@ -11,15 +11,15 @@ import (
 // that does not grow, and no limit on values can be lower than this.
 const reserved = 1 << 10
 
-// record is the value of a job's key. Nodes of 0.3.0 read and write the Status only.
+// record is the value of a job's key. Records of release 0.3.0 have only the Status.
 type record struct {
 	Status
 	recordExtra
 
-	// Delay lets every node tell whether the job is overdue. Nodes before 0.6.0 omit it.
+	// Delay lets every node tell whether the job is overdue. Records from before 0.6.0 lack it.
 	Delay time.Duration `json:"delay_ns"`
 	// MissedUntil is the end of the outage that Missed belongs to. Earlier fire times need no further
-	// report. Nodes before 0.9.0 omit both.
+	// report. Records from before 0.9.0 lack both.
 	MissedUntil time.Time `json:"missed_until,omitzero"`
 }
 

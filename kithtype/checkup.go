@@ -34,8 +34,7 @@ type Checkup struct {
 	// StateLimit. Both fields are 0 if the node does not know the values.
 	LockBytes uint64 `json:"lock_bytes,omitempty"`
 	LockLimit uint64 `json:"lock_limit,omitempty"`
-	// EventBytes is the part of LockBytes that the cluster frees when locks need the space. From
-	// feature level 4 on, that is the size of the events.
+	// EventBytes is the part of LockBytes that the cluster frees when locks need the space: the size of the events.
 	EventBytes uint64 `json:"event_bytes,omitempty"`
 	// DiskFree is how many bytes the node can still write to the file system of its state
 	// directory, -1 if that is unknown.
@@ -49,14 +48,14 @@ type Checkup struct {
 	// MemoryCollected reports whether GOMEMLIMIT makes the garbage collector stay within the limit.
 	MemoryLimit     int64 `json:"memory_limit,omitempty"`
 	MemoryCollected bool  `json:"memory_collected,omitempty"`
-	// ElectionTimeout and SessionTTL are the node's settings, 0 before release 0.5.0.
+	// ElectionTimeout and SessionTTL are the node's settings.
 	ElectionTimeout time.Duration `json:"election_timeout_ns,omitzero"`
 	SessionTTL      time.Duration `json:"session_ttl_ns,omitzero"`
 	// Load says how busy the node is, and which clients and keys cause the load. It contains the
 	// names of clients and the prefixes of keys.
 	Load Load `json:"load,omitzero"`
 	// Locations say where the node has found its peers file, its key and its state directory, and
-	// why it chose them. Releases before 0.8.0 report no locations.
+	// why it chose them.
 	Locations []Location `json:"locations,omitempty"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. If the list has more than nine
@@ -82,7 +81,7 @@ type PeerCheckup struct {
 	// Messages is the result for the message port. It is empty if no port of the peer answers.
 	Messages PortCheckup `json:"messages"`
 	// Large is the result of sending large packets to the control port over TCP. It is empty if
-	// that port does not answer, or if the peer runs a release without this check.
+	// that port does not answer.
 	Large PortCheckup `json:"large,omitzero"`
 	// Lookup is the result of resolving the peer's host name. It is empty if the peer is listed by
 	// its IP address. Its Failure can also be "unknown" (there is no such name) or "stale" (the

@@ -177,8 +177,7 @@ type ConsensusMember struct {
 	// Active reports whether the member has answered recently. Only the leader sets it.
 	Active bool `json:"active,omitzero"`
 	// Verdict is the leader's assessment of the member: "works", "lags" (it stores entries seconds
-	// after the majority does), "stuck" (it answers, but stores nothing) or "silent". Only a leader
-	// with release 0.6.0 or later sets it.
+	// after the majority does), "stuck" (it answers, but stores nothing) or "silent". Only the leader sets it.
 	Verdict string `json:"verdict,omitempty"`
 	// Cause says why the member is stuck, and what to check.
 	Cause string `json:"cause,omitempty"`

@@ -23,8 +23,7 @@ type Finding struct {
 	Text string `json:"text"`
 
 	// Code identifies the kind of finding, such as "no-leader", and stays the same in later releases.
-	// docs/reference/findings.md lists the codes. It and the fields below are empty for [LevelOK], and from
-	// nodes before release 0.6.0.
+	// docs/reference/findings.md lists the codes. It and the fields below are empty for [LevelOK].
 	Code string `json:"code,omitempty"`
 	// Subject names the node, zone, set of shards or service, "" if it is about several or all.
 	Subject string `json:"subject,omitempty"`

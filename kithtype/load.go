@@ -1,6 +1,6 @@
 package kithtype
 
-// Load describes how busy a node is, and with whose work. Nodes before release 0.6.0 report none.
+// Load describes how busy a node is, and with whose work.
 type Load struct {
 	// Processors is the share of its processors (GOMAXPROCS) that the process has used in the last ten
 	// seconds, from 0 to about 1. It is 0 if that is unknown.

@@ -94,7 +94,7 @@ func (t Target) Send(ctx context.Context, r Request) (transport.Message, error) 
 // The outcome of an error is unknown if the outcome of any attempt was unknown. Errors:
 //   - [ErrInvalid]: the owner does not know a field of the event, its function has panicked at it,
 //     or it has not called [Machine.Serve].
-//   - [ErrNoOwner], also while the owner runs a release of kith before 0.6.0.
+//   - [ErrNoOwner].
 //   - transport.ErrEncoding, done: the result does not fit Result. Unknown fields are ignored.
 //   - [ErrForgotten], [ErrNoResult], kv.ErrTooLarge, kv.ErrQuota, and the errors of [Set.Call].
 func Do[Result, Event any](ctx context.Context, to Sender, key string, event Event, options ...DoOption) (result Result, err error) {

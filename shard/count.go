@@ -14,7 +14,7 @@ import (
 )
 
 // yieldPatience is how long a worker with the count of the set's journals waits for workers with
-// another count to leave. Those of older releases never do.
+// another count to leave.
 const yieldPatience = 30 * time.Second
 
 // agreeOnCount waits until all workers ahead of slot use this worker's count. So two workers with

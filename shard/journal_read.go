@@ -33,7 +33,7 @@ func HandleRead[State, Event, Result, Query, Reply any](m *Machine[State, Event,
 //
 // Read blocks and retries as [Do] does. The outcome of every error is not done. Errors:
 //   - [ErrInvalid]: the owner has no read with this name, does not know a field of the query, or its
-//     function has panicked. An owner of release 0.6.0 says that it cannot decode the event.
+//     function has panicked.
 //   - transport.ErrEncoding: the reply does not fit Reply. Unknown fields are ignored.
 //   - the errors of [Set.Call].
 func Read[Reply, Query any](ctx context.Context, to Sender, key, name string, query Query) (reply Reply, _ error) {

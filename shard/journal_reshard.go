@@ -44,7 +44,7 @@ type Journals interface {
 //
 // If the quota is tight, Reshard writes the copy last, if it fits, so an interruption can leave the set
 // without one. A report that does not fit appears only in the log. A write deletes no copy that an
-// unfinished UndoReshard needs, and none if it goes through a node before release 0.7.0.
+// unfinished UndoReshard needs.
 //
 // Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
 // old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also if

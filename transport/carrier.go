@@ -15,7 +15,7 @@ import (
 //   - A hub that both are connected to reports a new round of the carrier.
 //
 // The round is a number that changes after the node has carried something. It travels as the
-// priority of an offer for subjectCarrier, so hubs of release 0.4.0 report it, too.
+// priority of an offer for subjectCarrier, which hubs report like any other.
 
 const (
 	// subjectCarrier is the subject under which carriers offer their rounds. It has no handler.

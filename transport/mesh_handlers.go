@@ -12,8 +12,7 @@ import (
 // revision in the request.
 const subjectHandlers = "kith.handlers"
 
-// changesHeader, if not empty, lets subjectHandlers reply with the changes alone. Releases before
-// 0.8.0 neither send nor read it.
+// changesHeader, if not empty, lets subjectHandlers reply with the changes alone.
 const changesHeader = "changes"
 
 // appendFromMesh appends the connected peers that handle the subject and were not asked yet.
@@ -91,7 +90,7 @@ func (c *peerConn) followHandlers() {
 				if !c.m.sleep(sweepInterval) {
 					return
 				}
-			case a.err != nil && !errors.Is(a.err, ErrOverloaded): // the peer is closing, or of an earlier version
+			case a.err != nil && !errors.Is(a.err, ErrOverloaded): // the peer is closing
 				c.handles.update(handlerList{})
 				return
 			}

@@ -8,8 +8,7 @@ import (
 )
 
 // A node refuses the prefixes, offers and watches of a connection beyond Limits.Prefixes, and keeps
-// nothing of them. Their sender retries: see retryPrefixes, keepOffering and directory.sweep. The
-// retries also work with releases before 0.8.0, which send no kindRefused.
+// nothing of them. Their sender retries: see retryPrefixes, keepOffering and directory.sweep.
 
 const (
 	// prefixRetryDelay is the pause before unconfirmed prefixes are announced again.

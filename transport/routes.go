@@ -29,7 +29,7 @@ type Route struct {
 // soon as they have one hub in common with the node that has passed it on.
 //
 // This node is a hub unless the list has its name with OnDemand. Without any OnDemand or StandIn,
-// SetRoutes is SetPeers, which nodes of release 0.3.0 require. It does not block.
+// SetRoutes is SetPeers. It does not block.
 func (m *Messenger) SetRoutes(routes []Route) {
 	m.listMu.Lock()
 	defer m.listMu.Unlock()

@@ -46,7 +46,7 @@ zone:
 # The locks of a killed container pass on at once, unless a proxy or NAT between the pods changes
 # source ports. Set at most one of these; see "Crashes" in docs/kubernetes.md.
 noCrashDetection: false # always wait for the session's TTL
-refusalMeansCrash: false # the rule of kith 0.7.0, which a firewall or proxy can deceive
+refusalMeansCrash: false # take a refused connection for a crash, which a firewall or proxy can fake
 
 # Scheduled backups, if there is a claim. All agents mount it, so it must be ReadWriteMany.
 backup:

@@ -35,8 +35,6 @@ exist counts as 0. DELTA may be negative.
 After code 7 a bound or a condition has refused the change. After code 9 it is unknown
 whether DELTA was added, so a second attempt may count twice.
 
-All nodes must run 0.10.0 or later, and cannot return to 0.9.0 afterwards.
-
 ` + fenceHelp,
 		Example: `  kith add builds
   kith add mails/$USER --ttl 1h --at-most 100

@@ -22,8 +22,7 @@ It sends nothing to them, and they need no connection to each other. Without FRO
 the time from the agent's node. "kith ping" measures instead.
 
 Estimates are rough for about a minute after a start. Code 8 means that a name is unknown.
-Code 1 means that a member has no coordinate: it has left or failed, has just started, or
-runs release 0.3.0.`,
+Code 1 means that a member has no coordinate: it has left or failed, or has just started.`,
 		Example: `  kith rtt alpha bravo
   kith rtt bravo --json`,
 		Args: cobra.RangeArgs(1, 2),

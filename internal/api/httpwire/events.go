@@ -25,7 +25,7 @@ const (
 
 // Notice is the data of EventStale and EventCurrent.
 type Notice struct {
-	// Kind is the name of the event. Clients of earlier releases skip kinds that they do not know.
+	// Kind is the name of the event. Clients skip kinds that they do not know.
 	Kind string `json:"kind"`
 	// Error and Reason are those of a Problem. EventCurrent has neither.
 	Error  string `json:"error,omitempty"`

@@ -52,10 +52,6 @@ func EncodeError(err error) error {
 			break
 		}
 	}
-
-	if e.Outcome == outcome.Unknown { // for callers of release 0.5.0
-		return outcome.AsUnknown(sent)
-	}
 	return sent
 }
 

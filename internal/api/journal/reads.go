@@ -10,8 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// readMark begins the body "?NAME JSON" of a read, which travels in place of an event. That is not
-// JSON, so owners of release 0.6.0 refuse it as not done, and their agents pass it on.
+// readMark begins the body "?NAME JSON" of a read, which travels in place of an event. No JSON begins with it.
 const readMark = "?"
 
 // reader returns the JSON of the reply to the JSON of a query.

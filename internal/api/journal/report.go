@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -15,7 +14,7 @@ import (
 )
 
 const (
-	// reportPrefix is outside the prefixes of sets, where earlier releases accept no other key.
+	// reportPrefix is outside the prefixes of sets, which hold only journals.
 	reportPrefix = "kith/journal-reports/"
 	// reportTTL ends a report that no owner has repeated.
 	reportTTL = 7 * 24 * time.Hour
@@ -40,13 +39,6 @@ const (
 	ReshardLoses    ReportKind = "reshard"
 	FormerCopy      ReportKind = "copy" // has no text, and no key of its own
 )
-
-// formerKinds are the names that owners of release 0.7.0 use. Its nodes show those as warnings, and
-// ignore the current names.
-var formerKinds = map[ReportKind]ReportKind{"snapshot": SnapshotDiffers, "unsaved": SnapshotSkipped}
-
-// Current returns the kind by its name in this release.
-func (k ReportKind) Current() ReportKind { return cmp.Or(formerKinds[k], k) }
 
 // replayKind returns the kind of report for a replay that differs. A program that has turned
 // rehearsals off may know that its function does not repeat itself.

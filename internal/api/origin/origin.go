@@ -23,7 +23,7 @@ const Header = "shard-origin"
 type Stamp int64
 
 // Load is the stamp of a call that the function of a shard makes while it loads. The shard that it
-// calls must not wait for a turn behind it. Releases before 0.7.0 read it as 0.
+// calls must not wait for a turn behind it.
 const Load Stamp = math.MinInt64
 
 // Now returns the stamp of this moment.

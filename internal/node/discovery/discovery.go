@@ -61,12 +61,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	defer func() {
-		// A caller whose handshake breaks off tests for release 0.2.0, which this node would log.
-		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-		defer cancel()
-		port.Shutdown(ctx)
-	}()
+	defer port.Close()
 
 	status := newStatus(cfg.Link.Log.With("listening", cfg.Link.Bind), cfg.Report.Expect)
 	backoff := retry.Backoff{Min: minPause, Max: maxPause}

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/placeholder"
@@ -216,21 +214,14 @@ func (n *Report) giveKey(peer string) string {
 	return "give it the same key setting (Config.Key or $KITH_KEY_FILE) as " + n.Status.Name
 }
 
-// keyFile returns the file with the node's cluster key, "" if it uses none. For a release that does
-// not report the file, it returns the default.
+// keyFile returns the file with the node's cluster key, "" if it uses none.
 func (n *Report) keyFile() string {
 	for _, l := range n.Locations {
 		if l.What == kithtype.LocationKey {
 			return l.Path
 		}
 	}
-
-	// A relative path depends on the working directory, and a copy beside the state has no key.
-	path := n.Status.PeersPath
-	if !filepath.IsAbs(path) || strings.HasPrefix(filepath.Base(path), "peers-") && strings.HasPrefix(n.Status.Dir, filepath.Dir(path)) {
-		return "/etc/kith/key"
-	}
-	return filepath.Join(filepath.Dir(path), "key")
+	return ""
 }
 
 // mostSpecific returns the failed view that says most: another key or program more than a silence.

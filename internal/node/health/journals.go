@@ -29,7 +29,7 @@ func (d *diagnosis) journals(reports []journal.Report) {
 			d.add(k, r.Set, "the journals of %q: %s", r.Set, r.Text).remedy("; %s, then run `kith rm %s`", remedy, phrase.Word(r.Key()))
 		}
 
-		switch r.Kind.Current() {
+		switch r.Kind {
 		case journal.ReplayDiffers:
 			add(journalReplay, "check the data, and make the function depend only on the state and the event, not on its version, a clock, chance or the order of a map")
 		case journal.ReplayAccepted:

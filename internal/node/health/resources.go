@@ -154,11 +154,7 @@ func (d *diagnosis) quota() {
 				remedy(": delete some, or raise it with `kith limits state_bytes=%dMiB` if all nodes have the memory", limit>>19)
 		}
 
-		locks := ""
-		if n.LockLimit > 0 { // older releases do not report it
-			locks = fmt.Sprintf(", locks and shards %d of %d MiB", held>>20, n.LockLimit>>20)
-		}
-		d.fine(aboutQuota, "the keys take %d of %d MiB%s", used>>20, limit>>20, locks)
+		d.fine(aboutQuota, "the keys take %d of %d MiB, locks and shards %d of %d MiB", used>>20, limit>>20, held>>20, n.LockLimit>>20)
 		return
 	}
 }

@@ -71,7 +71,7 @@ func (c *claim) runs() bool {
 }
 
 // entries returns the entries that the cluster's list has or had, as far as its witnesses know.
-// complete means that one of them knows all. Nodes of 0.4.0 report none.
+// complete means that one of them knows all.
 func (c *claim) entries() (all []Entry, complete bool) {
 	for _, w := range c.witnesses() {
 		if view := w.report.View; view != nil {

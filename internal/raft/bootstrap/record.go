@@ -17,8 +17,8 @@ type Record struct {
 	ClusterID string `json:"cluster_id"`
 	// Members are the first voters, by Raft ID: 1, 2 and so on. Those that join later are in the replicated state only.
 	Members []Member `json:"members"`
-	// Feature is the feature level with which the cluster begins; 0 means 1. Release 0.6.0 finds the
-	// hash of a record with this field wrong, so it never begins with another state (S9).
+	// Feature is the feature level with which the cluster begins; 0 means 1. The hash covers it, so
+	// all members begin with the same level (S9).
 	Feature uint64 `json:"feature,omitempty"`
 	// Hash is the SHA-256 of the other fields, in hexadecimal digits. It identifies the record.
 	Hash string `json:"hash"`

@@ -12,8 +12,7 @@ import (
 // for the votes of nodes that have left, or the longest log is on a node that takes itself for a
 // learner. So nodes also tell each other how far the log is committed (S5):
 //
-//   - Members add it to requests for votes and to their answers, in fields that raft and release
-//     0.3.0 ignore there.
+//   - Members add it to requests for votes and to their answers, in fields that raft ignores there.
 //   - A node that was removed adds it when it refuses a connection.
 //
 // The receiver also takes the sender's term, as it would a leader's. A leader of an earlier term

@@ -18,7 +18,7 @@ import (
 //
 //   - the terms and the data of a leader's entries with their own;
 //   - the entry that precedes an append, and that of a read index, by a fingerprint in a field that
-//     raft and release 0.3.0 ignore;
+//     raft ignores;
 //   - a read index with what they had applied when they asked for it;
 //   - a snapshot with their own state, before they install it.
 //

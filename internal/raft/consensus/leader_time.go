@@ -65,7 +65,7 @@ import (
 // a new time. If an entry arrives late, reads show TTLs that are too long by that delay.
 
 // leaderTimeField is the number of the protobuf field that carries the leader's estimate. Raft's
-// messages do not define this field, so raft and releases before 0.11.0 ignore it.
+// messages do not define this field, so raft ignores it.
 const leaderTimeField protowire.Number = 1000
 
 // addLeaderTime writes this node's estimate into an append, a snapshot or a heartbeat.

@@ -16,7 +16,7 @@ import (
 // it applies nothing and accepts no read index. It also asks for a read index, which shows a leader
 // that is behind (S3, S20).
 //
-// The leader need not know any of this, so it works with release 0.4.0.
+// The leader need not know any of this.
 
 // logTail describes the last applied entry that has data, and the empty ones after it. Those alone
 // prove nothing: the first entry of a term looks the same on both sides of a fork. The tail is

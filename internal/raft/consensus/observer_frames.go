@@ -7,7 +7,7 @@ type view struct {
 	// Configuration is the index of the entry that has led to these voters.
 	Configuration uint64      `json:"configuration"`
 	Voters        []viewVoter `json:"voters"`
-	// Time is the sender's estimate of the agreed time. Releases before 0.11.0 state none.
+	// Time is the sender's estimate of the agreed time. It is 0 if the sender has none.
 	Time uint64 `json:"time,omitempty"`
 }
 

@@ -100,9 +100,7 @@ func (m *member) sendSnapshot(msg *pb.Message) {
 	of := msg.GetSnapshot().GetMetadata()
 	ctx, cancel := context.WithCancel(m.ctx)
 	t := &transfer{index: of.GetIndex(), cancel: cancel}
-	// A member of a former release ignores a snapshot that was written before it joined.
-	ignored := !inConfState(of.GetConfState(), msg.GetTo()) && to.snapshotIndex == t.index
-	if ignored || !m.canSendFile() || t.index != m.snapshots.index {
+	if !m.canSendFile() || t.index != m.snapshots.index {
 		t.copied = m.copyState()
 		t.index, msg.Snapshot = m.applied, newSnapshot(m.applied, t.copied.Term(), confState(t.copied.Cluster()))
 	}

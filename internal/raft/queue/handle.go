@@ -26,7 +26,7 @@ func NewHandle(r replica.Replica, name string, node *Manager, lease LeaseFunc) *
 	m := NewSharing(r, name, node.watches)
 	m.node, m.lease = node, lease
 	if !mutation.Bug(mutation.HandlesShareNames) {
-		// Random, because handles know nothing of each other. Earlier releases count from 1.
+		// Random, because handles know nothing of each other.
 		m.firstNumber = 1<<62 | rand.Uint64N(1<<62)
 	}
 	return m

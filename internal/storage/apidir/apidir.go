@@ -31,8 +31,8 @@ const (
 	// TokenFile has the token for TCP, if the server has made one.
 	TokenFile = "http.token"
 
-	// urlFile contains Entry.URL, followed by socketOnly if Entry.SocketOnly is set. Release 0.3.0
-	// writes and reads only this file.
+	// urlFile contains Entry.URL, followed by socketOnly if Entry.SocketOnly is set. The command of
+	// release 0.12.0 needs it.
 	urlFile    = "http.url"
 	socketOnly = "\nsocket only"
 

@@ -42,8 +42,7 @@ type Node struct {
 	// Home is the name of a directory that is called after a former name of the node. [Claim] sets it.
 	Home string `json:"home,omitempty"`
 
-	// Record says how the node has found its files. Releases up to 0.7.0 ignore it, and drop it as
-	// soon as they decide on any of the other fields differently.
+	// Record says how the node has found its files. It is missing in files from before 0.8.0.
 	Record Record `json:"record,omitzero"`
 }
 
@@ -59,7 +58,7 @@ type Record struct {
 	Origin string `json:"origin,omitempty"`
 	// Copy is the preferred file for the list of that server.
 	Copy string `json:"copy,omitempty"`
-	// LabelSet means that Node.Cluster is from a setting, and not in the list. Release 0.8.0 ignores it.
+	// LabelSet means that Node.Cluster is from a setting, and not in the list.
 	LabelSet bool `json:"label_set,omitempty"`
 }
 

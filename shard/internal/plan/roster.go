@@ -73,7 +73,7 @@ func newCandidate(v *View, w record.Member, zone string) candidate {
 		took:     w.Took,
 	}
 	if c.standing == record.Failing {
-		c.trial, c.blamed = w.Trial, slices.Clone(w.Blamed).Union(w.Failed) // release 0.6.0 reports only Failed
+		c.trial, c.blamed = w.Trial, w.Blamed
 	}
 	return c
 }

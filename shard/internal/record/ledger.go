@@ -12,8 +12,7 @@ type Ledger struct {
 }
 
 // Death is the loss of a worker. It is open while any of its shards may have caused it. After that
-// it has no Shards, and only shows how often workers die for other reasons. A planner of release
-// 0.7.0 drops such a closed death.
+// it has no Shards, and only shows how often workers die for other reasons.
 type Death struct {
 	Run    uint64        `json:"run"`
 	Node   string        `json:"node"`

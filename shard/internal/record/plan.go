@@ -18,7 +18,7 @@ type Plan struct {
 	Workers  []PlanWorker `json:"workers"`  // by ID
 
 	// Owners and Successors have an index into Workers for each shard. A successor can be None. An
-	// owner cannot, for release 0.4.0: shards without one have a last worker with the ID 0.
+	// owner cannot: shards without one have a last worker with the ID 0.
 	Owners     []int `json:"owners"`
 	Successors []int `json:"successors"`
 

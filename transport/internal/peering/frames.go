@@ -69,8 +69,8 @@ type Greeting struct {
 	From      transport.Identity
 	Heartbeat time.Duration // milliseconds on the wire
 	To        string        // empty in a welcome
-	ClusterID string        // the sender's; empty in a welcome, without a cluster, and up to release 0.4.0
-	Extended  bool          // the sender understands the kinds from FrameBulk to FramePong; since release 0.7.0
+	ClusterID string        // the sender's; empty in a welcome, and without a cluster
+	Extended  bool          // the sender understands the kinds from FrameBulk to FramePong; every node does
 }
 
 // AppendHello appends a hello to dst.

@@ -8,8 +8,7 @@
 //     queue behind that data, so missing marks show that the connection is stuck.
 //
 // A node that does not vote sends reports only while it cannot use the leader, receives a lot of
-// data, or has a scheduling delay. Releases up to 0.4.0 send neither reports nor marks, and ignore
-// both.
+// data, or has a scheduling delay.
 //
 // Methods do not block, and are not safe for concurrent use unless they say so.
 package links
@@ -172,8 +171,7 @@ func (p *Link) IsBlocked() bool { return p.blocked }
 // IsProbing reports whether a probe with large packets is under way.
 func (p *Link) IsProbing() bool { return p.probing }
 
-// sendsReports reports whether the member's current process has sent a report. Old releases send
-// none.
+// sendsReports reports whether the member's current process has sent a report. Learners often send none.
 func (p *Link) sendsReports() bool {
 	return p.incarnation != 0 && p.incarnation == p.Incarnation()
 }

@@ -52,10 +52,9 @@ type Report struct {
 	// (handover.Speed).
 	SpeedDebt time.Duration
 	// Sync is how long the sender's latest fsyncs took, or 0 if there were no recent fsyncs.
-	// Releases up to 0.7.0 do not send this field.
 	Sync time.Duration
 	// Second is the second highest scheduling delay among the voters that determine the TTL of the
-	// sender's session (session.Allowance.Second). Releases up to 0.7.0 do not send this field.
+	// sender's session (session.Allowance.Second).
 	Second time.Duration
 }
 
@@ -66,19 +65,12 @@ type Delays struct {
 	Slowness time.Duration
 }
 
-// minReportBytes is the size of a report of release 0.5.0, which ends with Blocked.
-const minReportBytes = 25
-
-// DecodeReport decodes a report of any release. It ignores fields that later releases have added.
-// Fields that an earlier release does not send are set to zero.
+// DecodeReport decodes a report. It ignores fields that later releases have added.
 func DecodeReport(body []byte) (r Report, err error) {
-	if len(body) < minReportBytes {
-		return r, fmt.Errorf("a report of %d bytes", len(body))
+	if _, err := binary.Decode(body, binary.BigEndian, &r); err != nil {
+		return Report{}, fmt.Errorf("a report of %d bytes: %w", len(body), err)
 	}
-	whole := make([]byte, binary.Size(r))
-	copy(whole, body)
-	_, err = binary.Decode(whole, binary.BigEndian, &r)
-	return r, err
+	return r, nil
 }
 
 // arrivals counts the data from a member on its bulk and snapshot connections. The goroutines that

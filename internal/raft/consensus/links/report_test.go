@@ -15,13 +15,8 @@ func FuzzDecodeReport(f *testing.F) {
 	})
 }
 
-func TestReportOfEarlierRelease(t *testing.T) {
-	want := Report{Committed: 1, Blocked: true}
-	body := append([]byte{7: 1, 23: 0}, 1)
-	if got, err := DecodeReport(body); got != want || err != nil {
-		t.Errorf("got %+v, %v", got, err)
-	}
-	if _, err := DecodeReport(body[1:]); err == nil {
-		t.Error("a shorter report was accepted")
+func TestShortReport(t *testing.T) {
+	if _, err := DecodeReport(Report{}.Encode()[1:]); err == nil {
+		t.Error("a short report was accepted")
 	}
 }
