@@ -32,14 +32,12 @@
 //   NO_GREETING              The same for a member whose contact is another node. Fixed by
 //                            ca0aa283.
 //   OBSERVER_DIALS_LATE      An observer tries a voter's old address for five seconds before its
-//                            name. Release 0.4.0 has this fault.
+//                            name.
 //   SILENCE_IS_CONNECTED     A member or an observer does not dial a node while its silent
-//                            connection to the node's former host lasts. Release 0.4.0 has this
-//                            fault.
+//                            connection to the node's former host lasts.
 //   SILENCE_STRETCHES        A member notices that silence by Raft's time-outs, which grow on a slow
-//                            cluster. Release 0.5.0 has this fault.
-//   CALLER_IS_TRUSTED        A node at a reused address joins any cluster that dials it. Release
-//                            0.4.0 has this fault.
+//                            cluster.
+//   CALLER_IS_TRUSTED        A node at a reused address joins any cluster that dials it.
 //
 // A switch that breaks a rule, to show that the model needs it:
 //   NO_UNUSED_CHECK          A promised record is completed although most voters have new disks.

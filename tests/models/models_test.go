@@ -110,7 +110,6 @@ var models = []model{
 			{"SHORTEN_BY_DEADLINE", "LONG=4", "holderStopsFirst"},
 			{"COMMAND_ABANDONED", "LONG=4", "holderStopsFirst"},
 			{"LEADER_SHORTENS", "LONG=4", "holderStopsFirst"},
-			{"STRETCH_BELOW_LEVEL", "LONG=4", "noMemberHalts"},
 			{"SHORT_CUT_ANY_TERM", "LONG=4", "holderStopsFirst"},
 			{"SHORT_CUT_STALE_TERM", "LONG=4", "holderStopsFirst"},
 			{"SHORT_CUT_IN_MINORITY", "LONG=4", "holderStopsFirst"},

@@ -265,8 +265,7 @@ inline answerAtOnce(n) {
 	sendAnswer(n)
 }
 
-// Any request may take Raft's round instead, as it does if either node runs an earlier release.
-// Go: consensus.stepRaft
+// Any request may take Raft's round instead. Go: consensus.stepRaft
 inline answerAfterRound(n) {
 	set = 0
 	for (i : 0 .. N - 1) {

@@ -18,9 +18,8 @@
 //
 // Assumed: The holder is not paused at its deadline, and its work stops within the grace. Every
 // voter can get forged resets and refusals, and the FIN of a proxy that changes the port. Only a
-// minority gets a forged FIN on a direct sentinel. With the rule of earlier releases, only a
-// minority gets both forged resets and forged refusals. Raft is correct. The leader runs 0.6.0 or
-// later, and no other node renews the session.
+// minority gets a forged FIN on a direct sentinel. With RefusalMeansCrash, only a
+// minority gets both forged resets and forged refusals. Raft is correct. No other node renews the session.
 //
 // Left out: clocks and crashes in one search, a holder that votes, changes of the voters, several
 // sessions, orderly stops, Revoke, and the record of forged refusals.
@@ -33,11 +32,11 @@
 //                            firewall that refuses probes it is taken for crashed. Fixed by
 //                            86a94192.
 //   CLIENT_WITHOUT_DEADLINE  The context of a lock of Node.Client ends only when the node applies
-//                            the end of the session. Release 0.4.0 has this fault.
+//                            the end of the session.
 //   RENEW_WITHOUT_APPLYING   A node renews its session although it applies nothing. It keeps locks
-//                            that it never learns of. Release 0.4.0 has this fault.
+//                            that it never learns of.
 //   REFUSAL_IS_CRASH         A refusal counts without a FIN. A firewall that rejects with resets makes
-//                            a live holder look crashed. Release 0.7.0 has this fault.
+//                            a live holder look crashed.
 //
 // Switches that break a rule, to show that the model needs it:
 //   RENEW_ALONE              The leader confirms a renewal without a read round.

@@ -1,16 +1,15 @@
-// A node's own session whose TTL grows and shrinks, and renewals without a read round (S9, S11).
+// A node's own session whose TTL grows and shrinks, and renewals without a read round (S11).
 //
 // The holder is one of three voters, and another one leads. Requests, answers, commands and their
 // results may be lost or late, and requests may pass each other. The holder may want
 // any TTL at any time. Raft is reduced as in sessions.pml. That model covers the margins for clocks
 // and the grace, so both are 0 here.
 //
-// Properties:
+// Property:
 //   holderStopsFirst  when the leader's deadline passes, that of the holder has passed
-//   noMemberHalts     no member of release 0.6.0 gets a command that it does not know
 //
 // Assumed: Raft is correct, and applies a command once. The holder is one of three voters. Each
-// voter leaves its term before it sends a vote. No member is downgraded while the level rises.
+// voter leaves its term before it sends a vote.
 //
 // Left out: the error of clocks and the grace, which the model of sessions has; changes of the
 // voters; refused commands; and the choice of the TTL, since the holder may want any at any time.
@@ -21,7 +20,6 @@
 //   SHORTEN_BY_DEADLINE    It waits for its deadline, but not for renewals that are on their way.
 //   COMMAND_ABANDONED      It proposes a TTL while an earlier command may still be committed.
 //   LEADER_SHORTENS        A renewal with a shorter TTL moves the leader's deadline back.
-//   STRETCH_BELOW_LEVEL    The holder proposes a TTL below feature level 5.
 //   SHORT_CUT_ANY_TERM     The leader omits the read round whatever term the renewal names.
 //   SHORT_CUT_STALE_TERM   The holder still names its former term after it has voted.
 //   SHORT_CUT_IN_MINORITY  A leader can be elected without the holder and the former leader.
@@ -60,14 +58,12 @@ Renewal renewal[2]
 byte deadline = SHORT // timer: that of the current leader
 bool deposedLeads     // a former leader does not know that it is deposed
 
-// The log and the members.
+// The log.
 byte committed = SHORT // the session's TTL
 byte pending           // the TTL in a command that may still be committed, 0 if there is none
 byte abandoned         // the same for a command that the holder has given up
-bool atLevel           // the cluster has feature level 5
-bool oldMember = true  // a member runs release 0.6.0
 
-hidden byte i, holderStopsFirst, noMemberHalts
+hidden byte i, holderStopsFirst
 
 // Helpers
 
@@ -107,14 +103,14 @@ inline requestRenewal(r) {
 }
 
 // The current leader confirms, with or without a read round. A round that ends after an election
-// has the same effect as a late answer. A leader of 0.6.0 ignores the TTL in the request.
+// has the same effect as a late answer.
 // Go: consensus.renew, consensus.confirmRenewals
-inline confirmRenewal(r, granted) {
+inline confirmRenewal(r) {
 	printf("the leader confirms renewal %d\n", r)
 #ifdef LEADER_SHORTENS
 	deadline = 0
 #endif
-	deadline = max(deadline, granted)
+	deadline = max(deadline, renewal[r].ttl)
 	closeRequest(r)
 }
 
@@ -145,18 +141,13 @@ inline askForLess(x) {
 }
 
 // The holder proposes a TTL that covers all its renewals, past and future.
-// Go: session.beginChange, session.longestTTL, consensus.awaitFeature
+// Go: session.beginChange, session.longestTTL
 #if defined(SHORTEN_AT_ONCE)
 #define covers(x) (asks <= (x))
 #elif defined(SHORTEN_BY_DEADLINE)
 #define covers(x) (asks <= (x) && until <= (x))
 #else
 #define covers(x) (asks <= (x) && horizon <= (x))
-#endif
-#ifdef STRETCH_BELOW_LEVEL
-#define mayPropose (proposed == 0)
-#else
-#define mayPropose (proposed == 0 && atLevel)
 #endif
 inline proposeTTL(x) {
 	printf("the holder proposes a TTL of %d\n", x)
@@ -171,7 +162,6 @@ inline proposeTTL(x) {
 // Go: state.setSessionTTL
 inline commitTTL(command) {
 	printf("a TTL of %d is committed\n", command)
-	check(noMemberHalts, !oldMember)
 	committed = command
 	command = 0
 }
@@ -221,32 +211,18 @@ inline learnTerm() {
 	knowsTerm = true
 }
 
-// A member is upgraded or downgraded. At level 5 the cluster refuses release 0.6.0.
-// Go: raftnode.Refuse
-inline changeRelease() {
-	oldMember = !oldMember
-	printf("a member runs 0.6.0: %d\n", oldMember)
-}
-
-// Go: consensus.raiseFeature
-inline raiseLevel() {
-	printf("the level rises\n")
-	atLevel = true
-}
-
 // Behaviour
 
 #define STEPS_OF_RENEWAL(r) \
 	:: d_step { requestRenewal(r) } \
-	:: d_step { isOpen(r) -> confirmRenewal(r, renewal[r].ttl) } \
-	:: d_step { isOpen(r) && oldMember -> confirmRenewal(r, committed) } \
+	:: d_step { isOpen(r) -> confirmRenewal(r) } \
 	:: d_step { isOpen(r) && deposedLeads && mayCutShort(r) -> confirmDeposed(r) } \
 	:: d_step { isConfirmed(r) -> receiveConfirmation(r) }
 
 #define STEPS_TO_TTL(x) \
 	:: d_step { x < asks -> askForLess(x) } \
 	:: d_step { proposed == 0 && asks < x && x <= committed -> askForMore(x) } \
-	:: d_step { mayPropose && covers(x) -> proposeTTL(x) }
+	:: d_step { proposed == 0 && covers(x) -> proposeTTL(x) }
 
 init {
 	do
@@ -268,8 +244,6 @@ init {
 	:: d_step { beginLeading(false, false) }
 #endif
 	:: d_step { !knowsTerm -> learnTerm() }
-	:: d_step { !atLevel -> changeRelease() }
-	:: d_step { !atLevel && !oldMember -> raiseLevel() }
 	:: milestone("the holder relies on the longest TTL", until == LONG)
 	:: milestone("the TTL returns", committed == LONG && pending == SHORT)
 	:: milestone("a long renewal arrives after that", committed == SHORT && deadline == LONG)
