@@ -1,11 +1,9 @@
 # Tests of alerts.yaml: promtool test rules alerts_test.yaml
 rule_files: [alerts.yaml]
 evaluation_interval: 30s
-group_eval_order: [kith-earlier-releases, kith]
 tests:
   - interval: 30s
     input_series:
-      - {series: 'kith_warnings{instance="a"}', values: "1x20"}
       - {series: 'kith_findings{instance="a", code="zone-at-risk", level="warning", subject="east"}', values: "1x20"}
       - {series: 'kith_findings{instance="a", code="shard-loading", level="problem", subject="jobs"}', values: "1x2 stale"}
       - {series: 'kith_findings{instance="a", code="shard-unowned", level="problem", subject="jobs"}', values: "_x3 1x17"}
@@ -34,17 +32,11 @@ tests:
             exp_annotations:
               summary: "Shards of jobs are not served"
               description: "They have no owner, do not load or do not drain. Run kith doctor: it names them and the cause."
-  # The nodes below run release 0.5.0.
   - interval: 30s
     input_series:
-      - {series: 'kith_consensus_voters{instance="a"}', values: "3x20"}
-      - {series: 'kith_consensus_connected_voters{instance="a"}', values: "3x4 2x16"} # charlie fails
-      - {series: 'kith_consensus_voters{instance="b"}', values: "5x20"}
-      - {series: 'kith_consensus_connected_voters{instance="b"}', values: "4x20"} # one of five is down
-      - {series: 'kith_consensus_voters{instance="c"}', values: "1x20"}
-      - {series: 'kith_consensus_connected_voters{instance="c"}', values: "1x20"}
-      - {series: 'kith_consensus_has_leader{instance="a"}', values: "1 0 1x18"} # an election
-      - {series: 'kith_consensus_has_leader{instance="b"}', values: "0x20"}
+      - {series: 'kith_findings{instance="a", code="quorum-at-risk"}', values: "_x4 1x16"} # charlie fails
+      - {series: 'kith_findings{instance="a", code="no-leader"}', values: "_ 1 stale"} # an election
+      - {series: 'kith_findings{instance="b", code="no-leader"}', values: "1x20"}
     alert_rule_test:
       - {alertname: KithQuorumAtRisk, eval_time: 2m, exp_alerts: []}
       - alertname: KithQuorumAtRisk
@@ -63,17 +55,11 @@ tests:
               description: "Run kith status there. It names the voters that are missing: start them, or repair the network."
   - interval: 30s
     input_series:
-      - {series: 'kith_consensus_stalled_seconds{instance="a"}', values: "0 30+30x9"} # its disk hangs
-      - {series: 'kith_consensus_behind_seconds{instance="a"}', values: "0 30+30x9"}
-      - {series: 'kith_consensus_has_leader{instance="a"}', values: "1 0x9"}
-      - {series: 'kith_consensus_stalled_seconds{instance="b"}', values: "0x10"} # its link is slow
-      - {series: 'kith_consensus_behind_seconds{instance="b"}', values: "0 10x9"}
-      - {series: 'kith_consensus_stalled_seconds{instance="c"}', values: "0x3 5 0x5"} # it installs a snapshot
-      - {series: 'kith_consensus_behind_seconds{instance="c"}', values: "0x2 4 5 0x5"}
-      - {series: 'kith_consensus_write_wait_seconds{instance="c"}', values: "0x3 6 0x5"}
-      - {series: 'kith_consensus_write_wait_seconds{instance="d"}', values: "0x3 30+30x5"} # it loses large packets
+      - {series: 'kith_findings{instance="a", code="node-stalled"}', values: "_ 1x9"} # its disk hangs
+      - {series: 'kith_findings{instance="b", code="node-behind"}', values: "_ 1x9"} # its link is slow
+      - {series: 'kith_findings{instance="c", code="node-stalled"}', values: "_x4 1 stale"} # it installs a snapshot
+      - {series: 'kith_findings{instance="d", code="writes-stuck"}', values: "_x4 1x5"} # it loses large packets
     alert_rule_test:
-      - {alertname: KithNoLeader, eval_time: 2m, exp_alerts: []}
       - alertname: KithStalled
         eval_time: 2m
         exp_alerts:
@@ -97,14 +83,9 @@ tests:
               description: "It has a leader all the same. Run kith doctor: it finds links that lose large packets or are overloaded."
   - interval: 30s
     input_series:
-      - {series: 'kith_shards_unowned{instance="a", set="moves"}', values: "0 3 0x8"}
-      - {series: 'kith_shards_late{instance="a", set="moves"}', values: "0x10"}
-      - {series: 'kith_shards_longest_drain_seconds{instance="a", set="moves"}', values: "4x10"}
-      - {series: 'kith_shards_unowned{instance="a", set="hangs"}', values: "0x10"}
-      - {series: 'kith_shards_late{instance="a", set="hangs"}', values: "2x10"}
-      - {series: 'kith_shards_longest_drain_seconds{instance="a", set="hangs"}', values: "0x10"}
-      - {series: 'kith_shards_failing_workers{instance="a", set="hangs"}', values: "1x10"}
-      - {series: 'kith_shards_unreachable_workers{instance="a", set="hangs"}', values: "0x10"}
+      - {series: 'kith_findings{instance="a", code="shard-unowned", subject="moves"}', values: "_ 1 stale"}
+      - {series: 'kith_findings{instance="a", code="shard-loading", subject="hangs"}', values: "1x10"}
+      - {series: 'kith_findings{instance="a", code="worker-failing", subject="hangs"}', values: "1x10"}
     alert_rule_test:
       - alertname: KithShardsUnserved
         eval_time: 3m
@@ -123,9 +104,8 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'kith_backup_age_seconds{instance="a", job="stopped"}', values: "7000+60x20"}
-      - {series: 'kith_backup_interval_seconds{instance="a", job="stopped"}', values: "3600x20"}
+      - {series: 'kith_findings{instance="a", job="stopped", code="backup-old"}', values: "_x4 1x16"}
       - {series: 'kith_backup_age_seconds{instance="b", job="works"}', values: "60+60x20"}
-      - {series: 'kith_backup_interval_seconds{instance="b", job="works"}', values: "3600x20"}
     alert_rule_test:
       - alertname: KithBackupOld
         eval_time: 15m
@@ -136,12 +116,8 @@ tests:
               description: "Run kith doctor: it shows why each node fails to make one."
   - interval: 30s
     input_series:
-      - {series: 'kith_zone_members{instance="a", zone="east"}', values: "2x20"}
-      - {series: 'kith_zone_members{instance="a", zone="west"}', values: "1x20"}
-      - {series: 'kith_zone_critical{instance="a", zone="east"}', values: "1x20"}
-      - {series: 'kith_zone_critical{instance="a", zone="west"}', values: "0x4 1x4 0x10"} # a restart
-      - {series: 'kith_zone_members{instance="b", zone="east"}', values: "3x20"} # its only zone
-      - {series: 'kith_zone_critical{instance="b", zone="east"}', values: "1x20"}
+      - {series: 'kith_findings{instance="a", code="zone-at-risk", subject="east"}', values: "1x20"}
+      - {series: 'kith_findings{instance="a", code="zone-at-risk", subject="west"}', values: "_x5 1x4 stale"} # a restart
     alert_rule_test:
       - {alertname: KithZoneAtRisk, eval_time: 4m, exp_alerts: []}
       - alertname: KithZoneAtRisk
@@ -155,9 +131,7 @@ tests:
   - interval: 30s
     input_series:
       - {series: 'up{job="kith", instance="a", zone="west"}', values: "1x20 stale"}
-      - {series: 'kith_zone_critical{instance="a", zone="west", exported_zone="east"}', values: "1x20"}
-      - {series: 'kith_zone_members{instance="a", zone="west", exported_zone="east"}', values: "2x20"}
-      - {series: 'kith_zone_members{instance="a", zone="west", exported_zone="west"}', values: "1x20"}
+      - {series: 'kith_findings{instance="a", zone="west", code="zone-at-risk", subject="east"}', values: "1x20"}
     alert_rule_test:
       - {alertname: KithAbsent, eval_time: 8m, exp_alerts: []}
       - alertname: KithZoneAtRisk
