@@ -14,7 +14,7 @@ import (
 
 // TestChangelogNamesCommits: "make tags" skips a release without a commit.
 func TestChangelogNamesCommits(t *testing.T) {
-	need.Baseline(t, filepath.Join(root, "testdata", "0.2.0", "api.txt"))
+	need.Baseline(t, filepath.Join(root, "testdata", "0.2.0", "go.mod"))
 	named := wordsIn(t, "CHANGELOG.md", `^## (\S+)\n\nThis release is commit [0-9a-f]{7}`)
 	baselines, _ := fs.Glob(os.DirFS(root), "testdata/[0-9]*")
 	if len(baselines) == 0 {
@@ -45,7 +45,7 @@ func TestProseRepeatsItsTests(t *testing.T) {
 		}
 
 		for _, page := range wordsIn(t, file, `"[./]*(\w[\w./-]*\.md)"`) {
-			if !slices.Contains(wordsIn(t, ".ci/record", `\[(?:test-)?`+path.Base(dir)+`(?:-earlier)?\]=(.*)`), page) {
+			if !slices.Contains(wordsIn(t, ".ci/record", `\[(?:test-)?`+path.Base(dir)+`\]=(.*)`), page) {
 				t.Errorf("%s reads %s: add the test to test-manual, or the page to .ci/record", file, page)
 			}
 		}

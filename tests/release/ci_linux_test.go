@@ -51,7 +51,7 @@ func TestWorkflowRunsAllSuites(t *testing.T) {
 
 func TestEachJobCanFailCI(t *testing.T) {
 	r := withFakeSteps(t)
-	for _, step := range []string{"test", "faults-once", "compare-pins", "compat-latest", "staticcheck"} {
+	for _, step := range []string{"test", "faults-once", "compare-pins", "compat", "staticcheck"} {
 		r.run(1, "FAIL="+step+" .ci/run", "Failures: --- FAIL: make "+step)
 	}
 
