@@ -145,8 +145,8 @@ func TestBusyLeaderAvoidsSlowDisks(t *testing.T) {
 	}
 }
 
-// The leader and another voter fail at once, so the election needs a voter with a slow disk. Both
-// remedies of docs/reference/older-upgrades.md keep the sessions.
+// The leader and another voter fail at once, so the election needs a voter with a slow disk. A
+// longer TTL and zones both keep the sessions.
 func TestSessionsOutlastTwoFailuresBesideSlowDisk(t *testing.T) {
 	long.Test(t)
 	racks := map[string]string{"alpha": "a", "bravo": "a", "charlie": "b", "delta": "b", "echo": "c"}
