@@ -63,7 +63,7 @@ func TestFramesStay(t *testing.T) {
 		e.begin(kind)
 	}
 
-	// These have fields that release 0.9.0 ignores.
+	// These have optional fields.
 	e.begin(frameAdmitted).admission(admission{takesForms: true})
 	e.begin(frameRequest).request(headWithForm())
 	for _, kind := range []error{os.ErrDeadlineExceeded, io.ErrUnexpectedEOF, gzip.ErrHeader} {

@@ -25,22 +25,22 @@ func at(x float64, edits ...func(*coordinate.Coordinate)) []byte {
 
 func invalidPayloads() map[string][]byte {
 	return map[string][]byte{
-		"none, as from 0.3.0": nil,
-		"garbage":             []byte("\x01garbage"),
-		"another version":     append([]byte{2}, at(0.01)[1:]...),
-		"fewer dimensions":    at(0.01)[:len(at(0))-8],
-		"more dimensions":     append(at(0.01), make([]byte, 8)...),
-		"NaN":                 at(math.NaN()),
-		"infinite":            at(math.Inf(-1)),
-		"huge":                at(1e300),
-		"negative height":     at(0.01, func(c *coordinate.Coordinate) { c.Height = -0.001 }),
-		"huge height":         at(0.01, func(c *coordinate.Coordinate) { c.Height = 1e9 }),
-		"negative error":      at(0.01, func(c *coordinate.Coordinate) { c.Error = -1.5 }),
-		"NaN as error":        at(0.01, func(c *coordinate.Coordinate) { c.Error = math.NaN() }),
-		"huge adjustment":     at(0.01, func(c *coordinate.Coordinate) { c.Adjustment = -1e9 }),
-		"implausibly far":     at(9),
-		"implausibly high":    at(0.01, func(c *coordinate.Coordinate) { c.Height = 5 }),
-		"far, but adjusted":   at(9, func(c *coordinate.Coordinate) { c.Adjustment = -8.95 }),
+		"none":              nil,
+		"garbage":           []byte("\x01garbage"),
+		"another version":   append([]byte{2}, at(0.01)[1:]...),
+		"fewer dimensions":  at(0.01)[:len(at(0))-8],
+		"more dimensions":   append(at(0.01), make([]byte, 8)...),
+		"NaN":               at(math.NaN()),
+		"infinite":          at(math.Inf(-1)),
+		"huge":              at(1e300),
+		"negative height":   at(0.01, func(c *coordinate.Coordinate) { c.Height = -0.001 }),
+		"huge height":       at(0.01, func(c *coordinate.Coordinate) { c.Height = 1e9 }),
+		"negative error":    at(0.01, func(c *coordinate.Coordinate) { c.Error = -1.5 }),
+		"NaN as error":      at(0.01, func(c *coordinate.Coordinate) { c.Error = math.NaN() }),
+		"huge adjustment":   at(0.01, func(c *coordinate.Coordinate) { c.Adjustment = -1e9 }),
+		"implausibly far":   at(9),
+		"implausibly high":  at(0.01, func(c *coordinate.Coordinate) { c.Height = 5 }),
+		"far, but adjusted": at(9, func(c *coordinate.Coordinate) { c.Adjustment = -8.95 }),
 	}
 }
 

@@ -379,7 +379,7 @@ func TestWaitingCallCountsOnce(t *testing.T) {
 	})
 }
 
-// TestCallFormat: nodes of earlier releases send and expect exactly these bytes.
+// TestCallFormat: nodes of the previous release send and expect exactly these bytes.
 func TestCallFormat(t *testing.T) {
 	withService(t, 2, 1, func(t *testing.T, s *service) {
 		const subject, request = "kith/shards/tenants", "\x00\x01\x00\x00\x00\x00\x00\x04acmebody"

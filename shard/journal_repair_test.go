@@ -146,7 +146,7 @@ func TestSlowReplayIsNotAHang(t *testing.T) {
 	})
 }
 
-// TestFunctionThatIsOnlySlowGetsMoreTime: release 0.5.0 had no limit, so its journals can have such events.
+// TestFunctionThatIsOnlySlowGetsMoreTime: journals that release 0.5.0 has stored can have such events.
 func TestFunctionThatIsOnlySlowGetsMoreTime(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		first := s.hold("alpha")

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -160,11 +159,6 @@ func TestSharedPointerIsANoticeOnceItIsSplit(t *testing.T) {
 		s.wantWarnings("state[1] is a shared pointer")
 		if warnings := s.Node("alpha").Checkup(t.Context()).Warnings; strings.Contains(fmt.Sprint(warnings), "journal") {
 			t.Errorf("got the warnings %q", warnings)
-		}
-
-		// A node of release 0.7.0 would warn about this key.
-		if _, err := s.Node("alpha").KV().Get(t.Context(), journal.ReportPrefix(setName)+"snapshot"); err == nil {
-			t.Error("the notice has the key of a warning")
 		}
 	})
 }

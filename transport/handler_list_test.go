@@ -9,7 +9,7 @@ import (
 
 func replyEmpty(context.Context, Message) (Message, error) { return Message{}, nil }
 
-// Clients, and nodes before release 0.8.0, do not ask for changes.
+// Clients do not ask for changes.
 func TestHandlerListIsWholeByDefault(t *testing.T) {
 	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
 		_, _ = h.Handle("a", replyEmpty), h.Handle("b", replyEmpty)
@@ -27,7 +27,7 @@ func TestHandlerListIsWholeByDefault(t *testing.T) {
 	})
 }
 
-// Nodes before release 0.8.0 always reply with the whole list.
+// A peer may always reply with the whole list.
 func TestFollowHandlers(t *testing.T) {
 	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
 		h.followHandlers()

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Peers before release 0.8.0 send no kindRefused.
+// The retry does not depend on kindRefused.
 func TestSilentRefusalOfPrefix(t *testing.T) {
 	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
 		first, _ := h.Subscribe("first")

@@ -31,7 +31,7 @@ func TestNoticesFailNoCommand(t *testing.T) {
 	}
 	for _, f := range d.Findings {
 		if f.Level != client.LevelOK {
-			t.Errorf("the command of an earlier release would fail with %v", f)
+			t.Errorf("a program that reads the findings would fail with %v", f)
 		}
 	}
 }

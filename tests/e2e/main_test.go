@@ -15,7 +15,7 @@ var (
 	seeds  = flag.Int("e2e.seeds", 1, "how many `n` seeds TestRandomFaults runs")
 	from   = flag.Uint64("e2e.from", 1, "the first `seed` of TestRandomFaults")
 	length = flag.Duration("e2e.for", 12*time.Second, "how long TestRandomFaults injects faults, for each seed")
-	// previous is a commit whose files and messages are compatible: 0.3.0 or later.
+	// previous is a commit whose files and messages are compatible.
 	previous = flag.String("e2e.previous", "", "the earlier `commit` whose nodes TestMixedVersions runs beside those of this one")
 	covered  = flag.String("e2e.covered", "", "a `commit` with which TestMixedVersions runs only its costly parts")
 

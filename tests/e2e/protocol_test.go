@@ -24,7 +24,7 @@ type Config struct {
 	LongestTTL           time.Duration // 0: the session does not stretch
 	LogLevel             slog.Level
 
-	// For a node without a peers file. Nodes of 0.3.0 ignore these fields.
+	// For a node without a peers file.
 	Join, Key string
 	Observer  bool
 }
@@ -46,7 +46,7 @@ type request struct {
 	Slots   *Queue        `json:",omitempty"` // returns the slots of the queue
 	Backup  string        `json:",omitempty"` // writes a backup to the file
 	Lead    bool          `json:",omitempty"` // makes the node the leader
-	Leave   bool          `json:",omitempty"` // calls Node.Leave; nodes of 0.3.0 do nothing
+	Leave   bool          `json:",omitempty"` // calls Node.Leave
 }
 
 // Queue names a lock, a semaphore or a group, and says how to acquire a slot there.

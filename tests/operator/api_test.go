@@ -6,9 +6,6 @@ import (
 	"github.com/kith-go/kith"
 )
 
-// This file has the calls that release 0.3.0 lacks, or that work differently there. Replace it to run
-// the test on that release.
-
 // forbidBootstrap is --no-bootstrap.
 func forbidBootstrap(cfg *kith.Config) { cfg.NoBootstrap = true }
 

@@ -52,18 +52,13 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// checkDoctorAgrees checks that doctor repeats what a node has found, and that it fails for an
-// unhealthy node that sends no findings, as those of release 0.5.0 do.
+// checkDoctorAgrees checks that doctor repeats what a node has found.
 func checkDoctorAgrees(t *testing.T, d *datadriven.TestData, c kithtype.Checkup, own health.Findings) {
 	doctor := func() []kithtype.Finding {
 		return health.Diagnose(health.Facts{Cluster: &health.Cluster{Reports: []health.Report{{Checkup: c}}}}).List()
 	}
 
 	c.Status.Problems, c.Faults, c.Warnings = own.Problems(), own.Own(kithtype.LevelProblem), own.Own(kithtype.LevelWarning)
-	if !c.Status.Healthy() && health.Healthy(doctor()) {
-		t.Errorf("%s: doctor passes beside an earlier release", d.Pos)
-	}
-
 	c.Status.Findings, c.Status.Notices = health.SplitNotices(own.List())
 	for _, f := range own {
 		if !slices.ContainsFunc(doctor(), func(g kithtype.Finding) bool { return g.Code == f.Code && g.Level == f.Level }) {

@@ -36,7 +36,7 @@ type env struct {
 	cluster   *statepb.Cluster
 	nodes     map[string]*envNode
 	candidate atomic.Uint64 // Raft ID
-	// supports has the feature level in the handshakes of nodes that pose as earlier releases.
+	// supports has the feature level in the handshakes of nodes that pose as the previous release.
 	supports map[string]uint64
 	// configure changes the configuration of each node that starts. It may be nil.
 	configure func(*Config)

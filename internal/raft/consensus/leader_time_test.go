@@ -19,7 +19,7 @@ func TestLeaderTimeIsEncoded(t *testing.T) {
 	for _, want := range []uint64{0, 1, 1 << 63} {
 		msg := message(pb.MsgHeartbeat, 2, 5)
 		if _, ok := leaderTime(msg); ok {
-			t.Fatal("a message of release 0.10.0 has a time")
+			t.Fatal("a message without the field has a time")
 		}
 
 		setLeaderTime(msg, want)

@@ -82,7 +82,7 @@ func TestReadWithoutRound(t *testing.T) {
 }
 
 func TestReadWithoutRoundNeedsSameTerm(t *testing.T) {
-	for name, term := range map[string]uint64{"release 0.9.0": 0, "an earlier term": 1, "a later term": 3} {
+	for name, term := range map[string]uint64{"no term": 0, "an earlier term": 1, "a later term": 3} {
 		withGatedLeader(t, name, func(_ *testing.T, g *gatedMember) {
 			g.receive(indexRequest(3, term))
 			g.wantRound()

@@ -23,7 +23,7 @@ import (
 //	wait for=1s
 //
 //	self [client] [runs] [timeout=1s]
-//	peer name=b [serves] [failing] [old] [full] [failed=(1,2)] [loaded=1 in=1s]
+//	peer name=b [serves] [failing] [full] [failed=(1,2)] [loaded=1 in=1s]
 //	fail shards=(1,2) [alone] [loading=1s] [served=1s]
 //	succeed shards=1
 //	slow shards=1
@@ -37,7 +37,7 @@ import (
 //	error name=a shards=1 [failing] [worked] [avoids]
 //	retry shards=1
 //
-// A peer has one shard, and "old" is release 0.5.0. "slow" is a load that has just become slow, and
+// A peer has one shard. "slow" is a load that has just become slow, and
 // "elsewhere" sets Facts.RunsElsewhere once. A new worker on the same node replaces one that dies. A
 // shard avoids the worker after an "error" only with "avoids". Workers are numbered from 1 as they join.
 func TestRules(t *testing.T) {
@@ -138,7 +138,7 @@ func (s *script) addWorkerFact(l line) bool {
 		s.Client, s.Runs, s.LoadTimeout = l.HasArg("client"), l.HasArg("runs"), l.duration("timeout")
 	case "peer":
 		w := Peer{Good: !l.HasArg("failing"), Planned: 1}
-		w.Node, w.Reports, w.Compares = l.texts("name")[0], true, !l.HasArg("old")
+		w.Node = l.texts("name")[0]
 		w.Serves, w.Failing = l.HasArg("serves"), !w.Good
 		if l.HasArg("full") {
 			w.Max = 1

@@ -14,7 +14,7 @@ func step(t *rapid.T, from, to *end) bool {
 	batch := from.Next()
 	for _, m := range batch {
 		if kind := m.Frame[Headroom]; kind > FramePart && !from.out.extended {
-			t.Fatalf("an earlier release gets kind %d", kind)
+			t.Fatalf("a client gets kind %d", kind)
 		}
 		if err := to.put(m.Frame[Headroom:], m.Body, m.Two); err != nil {
 			t.Fatal(err)

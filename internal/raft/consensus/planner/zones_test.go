@@ -273,7 +273,7 @@ func settle(t *rapid.T, c *Cluster, check func(before, after Cluster, p Plan)) {
 	t.Fatalf("the voters still change after %d steps: %+v", mostSteps, c.Members)
 }
 
-// withoutZones returns c as a leader of release 0.4.0 sees it.
+// withoutZones returns c with no zone for any member.
 func withoutZones(c Cluster) Cluster {
 	c.Members = slices.Clone(c.Members)
 	for i := range c.Members {
@@ -392,22 +392,5 @@ func TestZonesThatChangeNothing(t *testing.T) {
 				t.Fatalf("zones have changed the plan from %+v to %+v", want.Change, got.Change)
 			}
 		}
-	})
-}
-
-// A leader of an earlier release keeps the voters that a later one has chosen, except that it
-// prefers five to three. Neither hands over for the sake of zones, so they do not take turns.
-func TestEarlierLeaderKeepsTheVoters(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		c := drawCluster(t, false)
-		settle(t, &c, nil)
-
-		earlier := withoutZones(c)
-		earlier.Self = rapid.SampledFrom(voters(c)).Draw(t, "leader").ID
-		settle(t, &earlier, func(_, after Cluster, p Plan) {
-			if p.HandOver || len(p.Change.Learners) > 0 || len(voters(after)) != maxVoters {
-				t.Fatalf("it plans %+v", p)
-			}
-		})
 	})
 }
