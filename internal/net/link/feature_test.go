@@ -31,6 +31,13 @@ func TestOldReleaseIsRefused(t *testing.T) {
 		t.Errorf("a call of the old release: %v", err)
 	}
 
+	if id, err := previous.Identify(t.Context(), current.Addr().String()); err != nil || id.Name != "current" {
+		t.Errorf("Identify: %+v, %v", id, err)
+	}
+	if id, err := AskIdentity(t.Context(), previous.cfg, current.Addr().String()); err != nil || id.Name != "current" {
+		t.Errorf("AskIdentity: %+v, %v", id, err)
+	}
+
 	joiner, err := NewJoiner(current.cfg, netip.AddrPort{})
 	if err != nil {
 		t.Fatal(err)
