@@ -2,7 +2,6 @@ package ratelimit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,11 +9,10 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/kv"
 )
 
 const (
-	// timeout outlasts an election, and the 3 s after which Add names a node whose release is unknown.
+	// timeout outlasts an election.
 	timeout = 5 * time.Second
 	// grace is how long calls wait for the first probe after a pause, and the length of a pause.
 	// Without it, the first burst after an outage would fail, however long ago that has ended.
@@ -54,8 +52,6 @@ func (g *gate) pass(ctx context.Context, call func(context.Context) error) error
 	case err != nil && context.Cause(limited) == errTimeout:
 		g.close(err)
 	case err != nil && ctx.Err() != nil: // the caller has given up, which says nothing about the cluster
-	case errors.Is(err, kv.ErrInvalid): // the feature level is too low, which can take seconds to find out
-		g.close(err)
 	case g.outage.Load() != nil:
 		g.outage.Store(nil)
 	}

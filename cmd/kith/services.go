@@ -39,7 +39,7 @@ POST this to /groups/service/NAME:
 
 Renew the session, and join again when it has ended. To withdraw, PUT the same with a
 reason, as in "withdrawn": "loading". Add "fallback": true if callers may still use the
-instance as a last resort. An agent's --proxy at /services hides these routes.
+instance as a last resort.
 
 Prometheus finds the instances through any agent, with the read-only token:
 

@@ -45,7 +45,7 @@ type Backup struct {
 	Time time.Time `json:"time"` // when it began
 }
 
-// Source is a *kith.Node, or an httpapi.Client of an agent.
+// Source is a *kith.Node, or a *client.Client of an agent.
 type Source interface {
 	Backup(ctx context.Context, w io.Writer) error
 }

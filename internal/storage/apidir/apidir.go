@@ -115,7 +115,7 @@ func readHome(dir string) (Entry, error) {
 		return Entry{}, err
 	}
 
-	e, _ := readEntry(dir) // release 0.3.0 has none
+	e, _ := readEntry(dir) // the URL is enough
 	if e.Home == "" || e.Socket == filepath.Join(e.Home, SocketFile) {
 		e.Socket = filepath.Join(dir, SocketFile) // the node may see this directory under another path, as in a container
 	}
