@@ -106,9 +106,6 @@ func TestFloodsAreNoWrites(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(s *site) {
-				_, err := s.store().Add(s.t.Context(), "raises the feature level", 0)
-				s.check(err)
-
 				var served atomic.Int64
 				var handlers []http.Handler
 				for _, node := range s.Nodes() {

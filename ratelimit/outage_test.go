@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/ratelimit"
 )
 
@@ -194,8 +193,8 @@ func TestBlockedLogHoldsUpOneCall(t *testing.T) {
 	})
 }
 
-// The first Add waits for a node whose release the leader does not know, and then names it.
-func TestUnknownReleaseIsNamed(t *testing.T) {
+// The first call needs only a majority, also if the leader has never met the third node.
+func TestFirstCallWithMemberDown(t *testing.T) {
 	inVirtualTime(t, func(s *site) {
 		for _, name := range []string{"charlie", "bravo", "alpha"} {
 			s.Kill(name)
@@ -204,21 +203,6 @@ func TestUnknownReleaseIsNamed(t *testing.T) {
 		s.Restart("bravo")
 		s.awaitReady()
 
-		l := s.limiter("alpha", ratelimit.Limit{Calls: 1, Per: time.Hour})
-		if err := s.fails(l, "ann", kv.ErrInvalid); !strings.Contains(err.Error(), "charlie") {
-			s.t.Errorf("the error does not name the node: %v", err)
-		}
-
-		var probe sync.WaitGroup
-		probe.Go(func() { l.Allow(s.t.Context(), "bob") })
-		time.Sleep(time.Millisecond)
-		if took := durationOf(func() { s.fails(l, "ann", kv.ErrInvalid) }); took > 0 {
-			s.t.Errorf("a call beside the one that tries took %v", took)
-		}
-		probe.Wait()
-
-		s.Restart("charlie")
-		s.awaitReady()
-		s.allows(l, "ann", 0)
+		s.allows(s.limiter("alpha", ratelimit.Limit{Calls: 1, Per: time.Hour}), "ann", 0)
 	})
 }
