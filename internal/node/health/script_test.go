@@ -124,6 +124,7 @@ func healthyCheckup(self string, all []string, voters int) kithtype.Checkup {
 		Status:     kithtype.Status{Name: self, Version: "0.6.0", Dir: "/var/lib/kith/" + self},
 		Consensus:  &kithtype.ConsensusStatus{State: "follower", Leader: all[0], StateBytes: 1 << 20, Syncs: 1000},
 		StateLimit: 1 << 30,
+		LockLimit:  128 << 20,
 		SyncP99:    4 * time.Millisecond,
 		DiskFree:   10 << 30,
 		OpenFiles:  40,
