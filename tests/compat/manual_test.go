@@ -6,25 +6,27 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
-// The programs in testdata/manual-0.11.0 are those of that release's README and deploy guide. Users
-// have copied them, so never edit them.
+// The programs in testdata/manual-0.12.0 are those of that release's README, tutorial and deploy
+// guide. Users have copied them, so never edit them.
 
 // TestOldReadmeProgram runs three replicas. Leadership passes on after SIGTERM and after a crash.
 func TestOldReadmeProgram(t *testing.T) {
 	long.Test(t)
 	s := newShell(t)
 	s.env = []string{"KITH_API="}
-	buildMain(t, "manual-0.11.0/readme", *source, "hello")
+	buildMain(t, "manual-0.12.0/readme", *source, "hello")
 
 	names := []string{"alpha", "bravo", "charlie"}
 	for _, name := range names {
@@ -62,13 +64,53 @@ func TestOldReadmeProgram(t *testing.T) {
 	awaitLeader()
 }
 
+// TestOldTutorialProgram runs three replicas, kills the owner of a customer, and continues to count.
+func TestOldTutorialProgram(t *testing.T) {
+	long.Test(t)
+	s := newShell(t)
+	s.env = []string{"PEERS_PATH=" + filepath.Join(s.dir, "peers.json")}
+	need.Program(t, "curl", "curl")
+	buildMain(t, "manual-0.12.0/tutorial", *source, "tickets")
+
+	for _, name := range nodes {
+		s.addPeer(name)
+	}
+	replicas, addresses := make(map[string]*process.Process), make(map[string]string)
+	for _, name := range nodes {
+		addresses[name] = fmt.Sprint("127.0.0.1:", ports.Reserve(t))
+		replicas[name] = process.Start(t, s.command(t.Context(), "tickets", "-name", name, "-http", addresses[name]))
+	}
+	ticket := func(via string) (number int, owner string) {
+		t.Helper()
+		poll(t, func() error {
+			out, err := process.Try(exec.Command("curl", "--silent", "--fail", "--request", "POST", addresses[via]+"/acme"))
+			_, _ = fmt.Sscanf(out, "ticket %d from %s", &number, &owner)
+			return err
+		})
+		return number, owner
+	}
+
+	first, owner := ticket("alpha")
+	if first != 1 || replicas[owner] == nil {
+		t.Fatalf("the first ticket is %d, from %q", first, owner)
+	}
+	replicas[owner].Kill()
+	survivor := nodes[(slices.Index(nodes, owner)+1)%len(nodes)]
+	if second, _ := ticket(survivor); second != 2 {
+		t.Errorf("after the kill of %s, the ticket is %d", owner, second)
+	}
+
+	test := append([]string{"-C", *source, "test", "-trimpath", "-vet=off"}, sourceFiles(t, "manual-0.12.0/tutorial")...)
+	process.Run(t, exec.Command("go", test...))
+}
+
 // TestOldDeployProgram runs a replica from /etc/peers.json, on a host of its own. At a stop it is
 // unready but alive, and its state survives.
 func TestOldDeployProgram(t *testing.T) {
 	long.Test(t)
 	s := newShell(t)
 	need.Program(t, "curl", "curl")
-	buildMain(t, "manual-0.11.0/deploy", *source, "shop")
+	buildMain(t, "manual-0.12.0/deploy", *source, "shop")
 
 	// This process keeps the host's namespaces.
 	args := onHost(t, []string{"sh", "-ec", "mount -t tmpfs tmpfs /var/lib; echo booted; exec sleep infinity"})

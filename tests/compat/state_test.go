@@ -4,10 +4,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
@@ -22,9 +24,21 @@ type expected struct {
 	Tokens map[string]uint64   // of the holder of each lock
 	Shards map[string]shardSet // by name; from release 0.4.0 on
 
+	// From release 0.12.0 on, these are the cluster's edited list, and the argument of testdata/stored.
+	Peers   peersList
+	EventID string `json:"event_id"`
+
 	// Only release 0.2.0 has these, and it has no Limits.
 	Events   map[string]uint64
 	SoloKeys []entry `json:"solo_keys"`
+}
+
+// peersList is the reply to GET /peers.
+type peersList struct {
+	Replicas []struct {
+		Name, Zone string
+		PID, Port  int
+	}
 }
 
 // shardSet is the output of "kith shards NAME".
@@ -65,6 +79,7 @@ func TestStateOpens(t *testing.T) {
 		// alpha and charlie are a majority only if the log of the killed node opens, too.
 		stopAlpha, stopCharlie := s.startAgent("alpha"), s.startAgent("charlie")
 		s.checkState("charlie", want)
+		s.checkCounts("charlie")
 		stopBravo := s.startAgent("bravo")
 		for _, name := range nodes {
 			s.checkState(name, want)
@@ -82,8 +97,10 @@ func TestStateOpens(t *testing.T) {
 		}
 		for _, name := range nodes {
 			s.checkState(name, want)
+			s.checkList(name, want)
 		}
 		s.checkNoRepair(nodes...)
+		s.checkProgramData(want)
 	})
 }
 
@@ -96,6 +113,7 @@ func TestStateRecovers(t *testing.T) {
 
 		s.checkState("alpha", want)
 		s.checkTokensGrow("late", want)
+		s.checkProgramData(want)
 	})
 }
 
@@ -114,6 +132,7 @@ func TestBackupRestores(t *testing.T) {
 			s.checkState(name, want)
 		}
 		s.checkTokensGrow("late", want)
+		s.checkProgramData(want)
 	})
 }
 
@@ -168,6 +187,46 @@ func (s *shell) checkState(node string, want expected) {
 		if limits[name] != value {
 			s.t.Errorf("%s has the limit %s=%d, want %d", node, name, limits[name], value)
 		}
+	}
+}
+
+// checkCounts checks that a counter works, which needs feature level 6. It leaves no key behind.
+func (s *shell) checkCounts(node string) {
+	s.t.Helper()
+	if sum := s.kith("add", "counter", "--api", s.api(node)); strings.TrimSpace(sum) != "1" {
+		s.t.Errorf("the first add at %s gives %q", node, sum)
+	}
+	s.kith("rm", "counter", "--api", s.api(node))
+}
+
+// checkList checks that the edits of the list have lasted.
+func (s *shell) checkList(node string, want expected) {
+	s.t.Helper()
+	if len(want.Peers.Replicas) == 0 {
+		return
+	}
+
+	need.Program(s.t, "curl", "curl")
+	socket := strings.TrimPrefix(s.api(node), "unix:")
+	curl := exec.Command("curl", "--silent", "--fail", "--unix-socket", socket, "http://localhost/peers?agreed=true")
+	got := decode[peersList](s.t, process.Run(s.t, curl))
+	if !reflect.DeepEqual(got, want.Peers) {
+		s.t.Errorf("%s has the list %+v, want %+v", node, got, want.Peers)
+	}
+}
+
+// checkProgramData reads the journal and the hub that testdata/stored has written. A browser with
+// an old ID gets the later events or a reload, and never a gap.
+func (s *shell) checkProgramData(want expected) {
+	s.t.Helper()
+	if want.EventID == "" {
+		return
+	}
+
+	buildMain(s.t, "stored", *source, "stored")
+	got, err := s.try("stored", "read", want.EventID)
+	if err != nil || got != "1 2 1\nsecond\nthird\nnew\n" && got != "1 2 1\nreload\nnew\n" {
+		s.t.Errorf("the program prints %q, %v", got, err)
 	}
 }
 

@@ -1,5 +1,5 @@
-// Command counter is a worker that counts the events of each key. It builds with release 0.6.0 and
-// later. It reshards to COUNT first, and hands its shards over at an interrupt.
+// Command counter is a worker that counts the events of each key. It reshards to COUNT first, and
+// hands its shards over at an interrupt.
 //
 //	counter node NAME COUNT
 //	counter client API COUNT

@@ -1,6 +1,5 @@
-// Command replica is a service with an empty Config that hands out numbers. It builds with release
-// 0.10.0 and later. An interrupt ends its work, and at SIGTERM it also leaves. With arguments, it is
-// the server of a peers list instead.
+// Command replica is a service with an empty Config that hands out numbers. An interrupt ends its
+// work, and at SIGTERM it also leaves. With arguments, it is the server of a peers list instead.
 //
 //	replica
 //	replica ADDRESS FILE APIKEY

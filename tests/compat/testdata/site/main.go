@@ -1,5 +1,4 @@
-// Command site is a replica of a web service that runs all requests on its leader. It builds with
-// release 0.9.0 and later, and leaves at an interrupt.
+// Command site is a replica of a web service that runs all requests on its leader. It leaves at an interrupt.
 //
 //	site NAME ADDRESS
 package main

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"context"
+	"log"
+	"log/slog"
+	"os"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/replica"
+)
+
+func main() {
+	cfg := replica.Config{
+		Node: kith.Config{
+			Dir:         "/var/lib/shop",
+			NoBootstrap: os.Getenv("SHOP_NO_BOOTSTRAP") != "", // step 5
+			Logger:      slog.Default(),
+		},
+		API: httpapi.Config{HealthAddr: ":2034"},
+	}
+	if seeds := os.Getenv("SHOP_SEEDS"); seeds != "" { // step 3, without a list
+		cfg.Node.Join, cfg.Node.Expect = seeds, 3
+	}
+
+	if err := replica.Run(context.Background(), cfg, run); err != nil {
+		log.Fatal(err) // systemd restarts the program
+	}
+}
+
+func run(ctx context.Context, r *replica.Replica) error {
+	// Add your work here: r.Go for Lead and shards, r.Serve for your HTTP server.
+	return r.Wait()
+}
