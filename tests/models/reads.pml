@@ -265,7 +265,8 @@ inline answerAtOnce(n) {
 	sendAnswer(n)
 }
 
-// Any request may take Raft's round instead. Go: consensus.stepRaft
+// Any request may take Raft's round instead.
+// Go: consensus.stepRaft
 inline answerAfterRound(n) {
 	set = 0
 	for (i : 0 .. N - 1) {
