@@ -111,11 +111,11 @@ func TestTabBehindTheRingReloads(t *testing.T) {
 
 func TestForeignIDsGiveReload(t *testing.T) {
 	var ofAnotherCluster []string
-	runSite(t, siteOptions{}, func(s *site) { ofAnotherCluster = strings.Split(s.visited("t").sourceID, "-") })
+	runSite(t, siteOptions{}, func(s *site) { ofAnotherCluster = strings.SplitN(s.visited("t").sourceID, "-", 3) })
 
 	runSite(t, siteOptions{}, func(s *site) {
 		s.publish("alpha", "t", "1")
-		valid := strings.Split(s.visited("t").sourceID, "-")
+		valid := strings.SplitN(s.visited("t").sourceID, "-", 3)
 		revision, remaining, scope := valid[0], valid[1], valid[2]
 		s.publish("alpha", "t", "2")
 
@@ -133,6 +133,41 @@ func TestForeignIDsGiveReload(t *testing.T) {
 		s.expect(continueAt(same, "99999999", remaining, scope), reload)
 		s.expect(continueAt(same, revision, "1", scope), reload)
 		s.expect(continueAt(same, "x"), reload)
+	})
+}
+
+func TestNewcomerGetsNoEarlierEvent(t *testing.T) {
+	runSite(t, siteOptions{}, func(s *site) {
+		s.publish("alpha", "room", "before")
+		s.publish("alpha", "room", "before", "before")
+		newcomer := s.visited("room")
+		s.publish("alpha", "room", "welcome")
+		first := newcomer.sourceID
+		s.visit(newcomer, "bravo", time.Second) // a later ID has the same admission
+		s.expect(newcomer, reload, "welcome")
+
+		var admitted int
+		_, err := fmt.Sscanf(first, "%d-", &admitted)
+		s.must(err)
+		seal := newcomer.sourceID[strings.LastIndex(newcomer.sourceID, "-")+1:]
+
+		for revision := 1; revision <= admitted; revision++ {
+			for remaining := range 2 {
+				for _, claimed := range []int{0, revision - 1, revision, admitted} {
+					b := newTab("room")
+					b.sourceID = fmt.Sprintf("%d-%d-%d-%s", revision, remaining, claimed, seal)
+					want := []string{reload}
+					if b.sourceID == first {
+						want = []string{"welcome"}
+					}
+
+					s.visit(b, "charlie", 10*time.Millisecond)
+					if got := b.received(); !slices.Equal(got, want) {
+						s.t.Errorf("the ID %s, edited to %d-%d-%d, gives %q", first, revision, remaining, claimed, got)
+					}
+				}
+			}
+		}
 	})
 }
 
