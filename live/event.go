@@ -38,9 +38,12 @@ type Event struct {
 	// digits and the characters "-_.:/". The names "reload", "denied", "heartbeat", "open" and
 	// "error" are reserved.
 	Name string
-	// Data is any UTF-8 text. Browsers get "\n" in place of "\r" and "\r\n".
+	// Data is any UTF-8 text without NUL. Browsers get "\n" in place of "\r" and "\r\n".
 	Data string
 }
+
+// errNUL is the error for data that browsers would not get alike.
+var errNUL = errors.New("its data has a NUL, which Firefox drops: encode the data, for example in JSON")
 
 // check returns why e is invalid. The error quotes no topic or data, which may be private.
 func (e *Event) check() error {

@@ -63,8 +63,8 @@ func cutData(text string, size int) (piece, rest string) {
 	return text[:size], text[size:]
 }
 
-// appendID appends the ID field up to its scope. Without data before it, the field only moves the
-// position at which the EventSource continues.
+// appendID appends the ID field up to its scope. The event must have a data field: Firefox and Safari
+// ignore an ID without one, and no script sees it.
 func appendID(b []byte, p position) []byte {
 	return appendPosition(append(b, idField...), p)
 }

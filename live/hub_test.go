@@ -46,7 +46,7 @@ func TestHubsWithOtherNamesShareNothing(t *testing.T) {
 func TestTextStaysText(t *testing.T) {
 	runSite(t, siteOptions{}, func(s *site) {
 		b := s.open("bravo", "t")
-		texts := []string{"{\n  \"indented\": true\n}", "hello\n\nevent: paid\ndata: 100", "", " é\x00\n", ": no comment"}
+		texts := []string{"{\n  \"indented\": true\n}", "hello\n\nevent: paid\ndata: 100", "", " é\x01\n", ": no comment"}
 		s.publish("alpha", "t", texts...)
 		s.publish("alpha", "t", "a\r\nb\rid: c\r\r")
 
@@ -69,6 +69,7 @@ func TestInvalidCallsAreRefusedAtOnce(t *testing.T) {
 		"denied":          {[]live.Event{{Topics: secret, Name: "denied"}}, kv.ErrInvalid},
 		"error":           {[]live.Event{{Topics: secret, Name: "error"}}, kv.ErrInvalid},
 		"binary data":     {[]live.Event{{Topics: secret, Data: "secret\xff"}}, kv.ErrInvalid},
+		"NUL":             {[]live.Event{valid, {Topics: secret, Data: "secret\x00"}}, kv.ErrInvalid},
 		"large data":      {[]live.Event{{Topics: secret, Data: strings.Repeat("x", live.MaxBytes-5)}}, kv.ErrTooLarge},
 		"many topics":     {[]live.Event{{Topics: slices.Repeat(secret, live.MaxBytes)}}, kv.ErrTooLarge},
 		"many events":     {slices.Repeat([]live.Event{valid}, live.MaxEvents+1), kv.ErrTooLarge},

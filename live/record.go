@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/kith-go/kith/kv"
 )
@@ -73,6 +75,10 @@ func (recordCodec) Encode(records []record) ([]byte, error) {
 	size, err := checkRecords(records)
 	if err != nil {
 		return nil, err
+	}
+	// Decode accepts NUL, because 0.12.0 has stored it.
+	if i := slices.IndexFunc(records, func(r record) bool { return strings.Contains(r.Data, "\x00") }); i >= 0 {
+		return nil, fmt.Errorf("%w: event %d: %w", kv.ErrInvalid, i+1, errNUL)
 	}
 
 	const usualOverhead = 8 // of a record with one topic

@@ -80,6 +80,17 @@ func TestNewEventSourceContinues(t *testing.T) {
 	})
 }
 
+// The status 200 does not tell a page that it is connected: a replica that is behind sends it too.
+func TestContinuedStreamBeginsWithAHeartbeat(t *testing.T) {
+	runSite(t, siteOptions{}, func(s *site) {
+		b := copyTab(s.visited("t"))
+		s.visit(b, "bravo", time.Second)
+		if b.heartbeats != 1 {
+			s.t.Errorf("%d heartbeats, want 1", b.heartbeats)
+		}
+	})
+}
+
 func TestHeartbeatsKeepAQuietTabInTheRing(t *testing.T) {
 	long.Test(t)
 	runSite(t, siteOptions{}, func(s *site) {

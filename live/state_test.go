@@ -53,6 +53,15 @@ func TestFailedStateIsRetried(t *testing.T) {
 	})
 }
 
+func TestStateWithNULIsRefused(t *testing.T) {
+	runSite(t, withState(func(context.Context, *live.Hub) (string, error) { return "secret\x00", nil }), func(s *site) {
+		s.expect(s.visited("t"))
+		if s.log.count("has a NUL") != 1 || s.log.count("secret") > 0 {
+			s.t.Error("the log lacks the cause, or has the state")
+		}
+	})
+}
+
 // The transfer takes longer than any time-out, and longer than the lifetime of a stream.
 func TestLargeStateOverSlowLink(t *testing.T) {
 	long.Costly(t)

@@ -19,7 +19,7 @@ import (
 // reload is how a tab records the event "reload" without data.
 const reload = "reload: "
 
-// tab is a page with an EventSource and the script of the package's overview.
+// tab is a page with an EventSource and a script that replaces it after a failure.
 type tab struct {
 	topics []string
 
@@ -48,7 +48,7 @@ func (b *tab) replaceSource() {
 }
 
 // read interprets a response by the rules of the HTML standard, until its end. Like some browsers,
-// it begins each response with an empty ID buffer.
+// it begins each response with an empty ID buffer, and ignores an ID without data.
 func (b *tab) read(body io.Reader) {
 	var name, id string
 	var data []string
@@ -85,12 +85,11 @@ func (b *tab) dispatch(name string, data []string, id string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	b.sourceID = id
 	if data == nil {
 		return
 	}
 
-	b.scriptID = id
+	b.sourceID, b.scriptID = id, id
 	switch text := strings.Join(data, "\n"); name {
 	case "heartbeat":
 		b.heartbeats++
