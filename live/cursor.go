@@ -1,24 +1,40 @@
 package live
 
-import "github.com/kith-go/kith/internal/wakeup"
+import (
+	"cmp"
+	"slices"
 
-// caughtUp is the value of cursor.next while the ring has no unread entry with the cursor's topics.
-// So a quiet stream costs nothing while other topics are busy, and does not fall out of the ring.
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// caughtUp is the value of subscription.next while the ring has no unread entry with the topic. So a
+// quiet stream costs nothing while other topics are busy, and does not fall out of the ring.
 const caughtUp = -1
 
+// subscription is the position of a cursor in one of its topics.
+type subscription struct {
+	cursor *cursor
+	topic  string
+	next   int64 // the number of the first unread entry with the topic; guarded by ring.mu
+}
+
 // cursor is the position of one stream in a ring. A stream has no queue: if its browser is slow,
-// its cursor stays behind.
+// its cursor stays behind. It reads only the entries that have its topics.
 type cursor struct {
 	ring   *ring
 	topics []string      // sorted, without duplicates
 	wake   chan struct{} // gets a signal when there are entries to read
 	end    func()        // ends the stream; does not block
-	next   int64         // the number of the first unread entry; guarded by ring.mu
+
+	subscriptions []subscription  // one for each topic
+	behind        []*subscription // those that are not caught up, sorted by next; guarded by ring.mu
 }
 
 // attach adds the cursor to its ring, and returns its position. That is after if the ring has this
 // position, and otherwise the head. It reports false if the ring is closed.
 func (c *cursor) attach(after position) (position, bool) {
+	c.subscriptions = make([]subscription, len(c.topics))
+
 	r := c.ring
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -26,20 +42,24 @@ func (c *cursor) attach(after position) (position, bool) {
 	if r.closed {
 		return position{}, false
 	}
-	for _, topic := range c.topics {
-		if r.cursors[topic] == nil {
-			r.cursors[topic] = make(map[*cursor]struct{})
-		}
-		r.cursors[topic][c] = struct{}{}
-	}
-
 	next, found := r.numberAfter(after)
 	if !found {
-		c.next = caughtUp
-		return r.head, true
+		next, after = r.nextNumber(), r.head
 	}
-	c.next = next
-	wakeup.Signal(c.wake)
+
+	for i, topic := range c.topics {
+		s := &c.subscriptions[i]
+		s.cursor, s.topic = c, topic
+		if r.subscriptions[topic] == nil {
+			r.subscriptions[topic] = make(map[*subscription]struct{})
+		}
+		r.subscriptions[topic][s] = struct{}{}
+		c.seek(s, next)
+	}
+
+	if found {
+		wakeup.Signal(c.wake)
+	}
 	return after, true
 }
 
@@ -49,49 +69,53 @@ func (c *cursor) detach() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	for _, topic := range c.topics {
-		delete(r.cursors[topic], c)
-		if len(r.cursors[topic]) == 0 {
-			delete(r.cursors, topic)
+	for i, topic := range c.topics {
+		delete(r.subscriptions[topic], &c.subscriptions[i])
+		if len(r.subscriptions[topic]) == 0 {
+			delete(r.subscriptions, topic)
 		}
 	}
 }
 
-// read fills the capacity of batch with the next entries that have the cursor's topics. It also
-// returns the position that the cursor has reached. It reports false if the ring has dropped an
-// entry that the cursor had not read.
+// seek moves s, which is not in c.behind, to its topic's first entry with at least this number. It
+// needs the ring's mutex.
+func (c *cursor) seek(s *subscription, number int64) {
+	numbers := c.ring.numbers[s.topic]
+	if len(numbers) == 0 || numbers[len(numbers)-1] < number {
+		s.next = caughtUp
+		return
+	}
+
+	i, _ := slices.BinarySearch(numbers, number)
+	s.next = numbers[i]
+	at, _ := slices.BinarySearchFunc(c.behind, s, func(a, b *subscription) int { return cmp.Compare(a.next, b.next) })
+	c.behind = slices.Insert(c.behind, at, s)
+}
+
+// read fills the capacity of the empty batch with the next entries that have the cursor's topics. It
+// also returns the position that the cursor has reached. It reports false if the ring has dropped
+// an entry that the cursor had not read.
 func (c *cursor) read(batch []*entry) (_ []*entry, reached position, ok bool) {
 	r := c.ring
 	r.mu.Lock()
-	entries, first, head, next := r.entries, r.first, r.head, c.next
-	c.next = caughtUp // from now on, add notes the first new entry
-	r.mu.Unlock()
+	defer r.mu.Unlock()
 
-	if next == caughtUp {
-		return batch, head, true
-	}
-	if next < first {
-		return batch, position{}, false
-	}
-
-	for _, e := range entries[next-first:] {
+	for len(c.behind) > 0 {
+		number := c.behind[0].next
+		if number < r.first {
+			return batch, position{}, false
+		}
 		if len(batch) == cap(batch) {
-			c.continueAt(next)
+			wakeup.Signal(c.wake)
 			return batch, batch[len(batch)-1].position, true
 		}
-		if e.matches(c.topics) {
-			batch = append(batch, e)
+
+		batch = append(batch, r.entries[number-r.first])
+		for len(c.behind) > 0 && c.behind[0].next == number { // the entry can have several of the topics
+			s := c.behind[0]
+			c.behind = slices.Delete(c.behind, 0, 1)
+			c.seek(s, number+1)
 		}
-		next++
 	}
-	return batch, head, true
-}
-
-// continueAt makes the next read begin at an entry that the last one had no room for.
-func (c *cursor) continueAt(next int64) {
-	c.ring.mu.Lock()
-	c.next = next
-	c.ring.mu.Unlock()
-
-	wakeup.Signal(c.wake)
+	return batch, r.head, true
 }

@@ -1,7 +1,6 @@
 package live
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -15,9 +14,9 @@ const (
 	ringEntries = 16384
 	ringBytes   = 8 << 20
 
-	// The memory of an entry and of each of its topics, without their text.
+	// The memory of an entry and of each of its topics, with the index and without their text.
 	entryOverhead = 104
-	topicOverhead = 16
+	topicOverhead = 80
 )
 
 // entry is a record in a ring. It does not change.
@@ -56,16 +55,6 @@ func (e *entry) size() int {
 	return size
 }
 
-// matches reports whether e has one of the sorted topics.
-func (e *entry) matches(topics []string) bool {
-	for _, topic := range e.topics {
-		if _, found := slices.BinarySearch(topics, topic); found {
-			return true
-		}
-	}
-	return false
-}
-
 // ring has the latest records of a hub, without a gap, and the cursors that read them. After a gap,
 // the feed closes it and starts another. It is safe for concurrent use, with one caller of add.
 type ring struct {
@@ -73,16 +62,19 @@ type ring struct {
 	woken   []*cursor // a buffer of add
 
 	mu sync.Mutex
-	// entries has all records after tail, up to head. Its elements are never overwritten, so a copy
-	// of the slice can be read without the mutex.
+	// entries has all records after tail, up to head.
 	entries    []*entry
 	tail, head position
 	first      int64 // the number of entries[0]; each later entry has the next number
 	bytes      int   // of entries
-	dropped    int   // bytes of dropped entries that the array of entries may still refer to
+
+	// These index the entries by topic, so that a stream costs nothing for those of other topics.
+	numbers      map[string][]int64   // of the topic's entries, ascending
+	disconnected map[string]time.Time // the arrival of the topic's latest Disconnect
+
 	// unseenDisconnect is the latest time at which a Disconnect that is not in entries may have arrived.
 	unseenDisconnect time.Time
-	cursors          map[string]map[*cursor]struct{} // by topic
+	subscriptions    map[string]map[*subscription]struct{} // by topic
 	closed           bool
 }
 
@@ -93,7 +85,9 @@ func newRing(cluster string, after kv.Revision, unseenDisconnect time.Time) *rin
 		tail:             position{revision: after},
 		head:             position{revision: after},
 		unseenDisconnect: unseenDisconnect,
-		cursors:          make(map[string]map[*cursor]struct{}),
+		numbers:          make(map[string][]int64),
+		disconnected:     make(map[string]time.Time),
+		subscriptions:    make(map[string]map[*subscription]struct{}),
 	}
 }
 
@@ -102,12 +96,7 @@ func (r *ring) add(entries []*entry) {
 	r.mu.Lock()
 	for _, e := range entries {
 		for _, topic := range e.topics {
-			for c := range r.cursors[topic] {
-				if c.next == caughtUp {
-					c.next = r.first + int64(len(r.entries))
-					r.woken = append(r.woken, c)
-				}
-			}
+			r.index(e, topic)
 		}
 		r.entries = append(r.entries, e)
 		r.head = e.position
@@ -123,24 +112,56 @@ func (r *ring) add(entries []*entry) {
 	r.woken = r.woken[:0]
 }
 
+// index notes that the next entry, e, has a topic. It needs the mutex.
+func (r *ring) index(e *entry, topic string) {
+	number := r.nextNumber()
+	r.numbers[topic] = append(r.numbers[topic], number) // twice if e has the topic twice
+	if e.kind == disconnectRecord {
+		r.disconnected[topic] = e.arrived
+	}
+
+	for s := range r.subscriptions[topic] {
+		if s.next != caughtUp {
+			continue
+		}
+		c := s.cursor
+		if len(c.behind) == 0 {
+			r.woken = append(r.woken, c)
+		}
+		s.next, c.behind = number, append(c.behind, s)
+	}
+}
+
 // trim drops the oldest entries until the ring is within its limits. It needs the mutex.
 func (r *ring) trim() {
 	for len(r.entries) > ringEntries || r.bytes > ringBytes {
 		oldest := r.entries[0]
+		r.entries[0] = nil
 		r.entries = r.entries[1:]
 		r.first++
 		r.tail = oldest.position
 		r.bytes -= oldest.size()
-		r.dropped += oldest.size()
+		for _, topic := range oldest.topics {
+			r.forget(topic)
+		}
 		if oldest.kind == disconnectRecord {
 			r.unseenDisconnect = oldest.arrived
 		}
 	}
-
-	if r.dropped > ringBytes/4 {
-		r.entries, r.dropped = slices.Clone(r.entries), 0
-	}
 }
+
+// forget removes a topic's oldest entry from the index. It needs the mutex.
+func (r *ring) forget(topic string) {
+	if rest := r.numbers[topic][1:]; len(rest) > 0 {
+		r.numbers[topic] = rest
+		return
+	}
+	delete(r.numbers, topic)
+	delete(r.disconnected, topic)
+}
+
+// nextNumber returns the number that the next entry gets. It needs the mutex.
+func (r *ring) nextNumber() int64 { return r.first + int64(len(r.entries)) }
 
 // numberAfter returns the number of the entry that follows p. It reports false if p is not a
 // position in the ring. It needs the mutex.
@@ -153,22 +174,14 @@ func (r *ring) numberAfter(p position) (int64, bool) {
 	return r.first + int64(i) + 1, found
 }
 
-// disconnectedSince reports whether a Disconnect of one of the sorted topics may have arrived at or
-// after a time.
+// disconnectedSince reports whether a Disconnect of one of the topics may have arrived at or after a
+// time.
 func (r *ring) disconnectedSince(since time.Time, topics []string) bool {
 	r.mu.Lock()
-	entries, unseen := r.entries, r.unseenDisconnect
-	r.mu.Unlock()
+	defer r.mu.Unlock()
 
-	for _, e := range slices.Backward(entries) {
-		if e.arrived.Before(since) {
-			break
-		}
-		if e.kind == disconnectRecord && e.matches(topics) {
-			return true
-		}
-	}
-	return !unseen.Before(since)
+	recent := func(topic string) bool { return !r.disconnected[topic].Before(since) }
+	return !r.unseenDisconnect.Before(since) || slices.ContainsFunc(topics, recent)
 }
 
 // hasStreams reports whether any cursor is attached.
@@ -176,15 +189,17 @@ func (r *ring) hasStreams() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	return len(r.cursors) > 0
+	return len(r.subscriptions) > 0
 }
 
 // endStreams ends the streams of all cursors that are attached.
 func (r *ring) endStreams() {
 	var all []*cursor
 	r.mu.Lock()
-	for _, cursors := range r.cursors {
-		all = slices.AppendSeq(all, maps.Keys(cursors))
+	for _, subscriptions := range r.subscriptions {
+		for s := range subscriptions {
+			all = append(all, s.cursor)
+		}
 	}
 	r.mu.Unlock()
 
