@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/api/serving"
 )
 
 const (
@@ -15,6 +18,8 @@ const (
 	renewInterval = 5 * time.Second
 	// finalWriteTimeout is the time that an ended stream has for its last bytes.
 	finalWriteTimeout = time.Second
+	// resetTimeout is how long a write may outlast its deadline in HTTP/2; see response.hangUp.
+	resetTimeout = 5 * time.Second
 )
 
 // findFlushers returns what has to be flushed, in order, for the bytes written to w to reach the
@@ -58,6 +63,33 @@ type response struct {
 
 	renewed time.Time // when the deadline was set last
 	err     error
+
+	// In HTTP/2, a deadline ends a write only once the stream's reset is sent, which is impossible while
+	// the browser does not read its socket. hangUp then closes the connection. It is nil in HTTP/1, and
+	// if the connection is not known.
+	hangUp  *time.Timer
+	writing atomic.Bool
+}
+
+// newResponse returns the response to a request, for a stream that ends with ctx. The caller must
+// close it.
+func newResponse(ctx context.Context, w http.ResponseWriter, request *http.Request, flushers []*http.ResponseController) *response {
+	r := &response{ctx: ctx, w: w, flushers: flushers}
+	if conn := serving.Conn(ctx); conn != nil && request.ProtoMajor == 2 {
+		r.hangUp = time.AfterFunc(writeTimeout, func() {
+			if r.writing.Load() {
+				conn.Close()
+			}
+		})
+		r.hangUp.Stop() // until there is a deadline
+	}
+	return r
+}
+
+func (r *response) close() {
+	if r.hangUp != nil {
+		r.hangUp.Stop()
+	}
 }
 
 func (r *response) write(b []byte) {
@@ -68,11 +100,17 @@ func (r *response) write(b []byte) {
 		r.renewed = time.Now()
 		r.setDeadline(r.renewed.Add(writeTimeout))
 	}
+
+	r.writing.Store(true)
+	defer r.writing.Store(false)
 	_, r.err = r.w.Write(b)
 }
 
 // flush sends what was written, and reports whether the response still works.
 func (r *response) flush() bool {
+	r.writing.Store(true)
+	defer r.writing.Store(false)
+
 	for _, flusher := range r.flushers {
 		if r.err == nil {
 			r.err = flusher.Flush()
@@ -87,7 +125,7 @@ func (r *response) clearDeadline() error { return r.setDeadline(time.Time{}) }
 // setDeadline sets the deadline of writes, unless the stream has ended. If a middleware prevents
 // that, the stream works without it.
 func (r *response) setDeadline(deadline time.Time) error {
-	err := http.NewResponseController(r.w).SetWriteDeadline(deadline)
+	err := r.applyDeadline(deadline)
 	if r.ctx.Err() != nil { // this call may have undone an interrupt
 		r.interrupt()
 	}
@@ -96,5 +134,13 @@ func (r *response) setDeadline(deadline time.Time) error {
 
 // interrupt ends a blocked write soon. It is called when the stream's context has ended.
 func (r *response) interrupt() {
-	_ = http.NewResponseController(r.w).SetWriteDeadline(time.Now().Add(finalWriteTimeout)) // see setDeadline
+	_ = r.applyDeadline(time.Now().Add(finalWriteTimeout)) // see setDeadline
+}
+
+func (r *response) applyDeadline(deadline time.Time) error {
+	err := http.NewResponseController(r.w).SetWriteDeadline(deadline)
+	if err == nil && r.hangUp != nil && !deadline.IsZero() {
+		r.hangUp.Reset(time.Until(deadline) + resetTimeout)
+	}
+	return err
 }
