@@ -92,7 +92,7 @@ func (a *app) allow(w http.ResponseWriter, r *http.Request, limiter *ratelimit.L
 	}
 	if !result.Allowed {
 		result.SetRetryAfter(w)
-		http.Error(w, "Too many attempts. Try again later.", http.StatusTooManyRequests)
+		http.Error(w, "Too many attempts.", http.StatusTooManyRequests)
 	}
 	return result.Allowed
 }

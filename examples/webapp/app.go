@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
+	"html/template"
 	"io/fs"
 	"net/http"
 	"net/netip"
@@ -21,6 +23,11 @@ import (
 //go:embed static
 var static embed.FS
 
+//go:embed index.html
+var indexHTML string
+
+var index = template.Must(template.New("index").Parse(indexHTML))
+
 // timeout ends a call of the cluster, which would otherwise wait for a majority. The session store
 // and the limiters have their own.
 const timeout = 5 * time.Second
@@ -29,6 +36,8 @@ const timeout = 5 * time.Second
 type app struct {
 	node      *kith.Node
 	balancers []netip.Prefix
+	maxNotes  int
+	temporary bool
 
 	sessions *scs.SessionManager
 	hub      *live.Hub
@@ -62,6 +71,8 @@ func newApp(node *kith.Node, cfg config) (*app, error) {
 	a := &app{
 		node:       node,
 		balancers:  cfg.balancers,
+		maxNotes:   cmp.Or(cfg.maxNotes, defaultMaxNotes),
+		temporary:  cfg.temporary,
 		sessions:   scs.New(), // its cookie is HttpOnly and SameSite=Lax, and lasts for a day
 		hub:        hub,
 		accounts:   kv.Typed(node.KV(), "accounts/", kv.Encrypted(keyring, kv.JSON[account]())),
@@ -102,6 +113,8 @@ func (a *app) routes() http.Handler {
 	files, _ := fs.Sub(static, "static") // fails only for an invalid name
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
+	mux.HandleFunc("GET /{$}", a.showPage)
+	mux.Handle("GET /live.js", live.Script)
 
 	mux.Handle("POST /sign-up", visitor(a.signUp))
 	mux.Handle("POST /sign-in", visitor(a.signIn))
@@ -112,12 +125,17 @@ func (a *app) routes() http.Handler {
 
 	mux.Handle("GET /api/notes", api(a.listNotes))
 	mux.Handle("POST /api/notes", api(a.addNote))
+	mux.Handle("POST /api/notes/delete", api(a.deleteNote))
 	mux.Handle("POST /api/board", api(a.setBoard))
 
 	// Tabs reconnect by themselves, so that must neither use up a limit nor renew a session.
 	mux.HandleFunc("GET /api/events", a.streamEvents)
 
 	return protect(mux)
+}
+
+func (a *app) showPage(w http.ResponseWriter, _ *http.Request) {
+	index.Execute(w, map[string]any{"MaxNotes": a.maxNotes, "Temporary": a.temporary}) // an error means that the browser has left
 }
 
 // protect refuses posts from other sites and large bodies, and keeps other sites' scripts and frames

@@ -51,7 +51,9 @@ func TestAccounts(t *testing.T) {
 	}
 
 	b := newBrowser(t)
-	b.get(200, alpha+"/")
+	if page := b.get(200, alpha+"/"); !strings.Contains(page, "Sign up") || strings.Contains(page, "-local") {
+		t.Errorf("the page is %s", page)
+	}
 	b.get(401, alpha+"/api/notes")
 	b.post(401, alpha+"/api/board", "board", "from a visitor")
 	b.post(409, bravo+"/sign-up", "name", " Ann", "password", "another password")
@@ -122,7 +124,7 @@ func TestNotesAndBoard(t *testing.T) {
 	ann.post(204, alpha+"/api/notes", "text", "two\nlines")
 	ofAnn.want(event{"note", `{"number":1,"text":"two\nlines"}`})
 
-	for sent, shown := range map[string]string{"hi\n\nevent: note\ndata: {}": "hi\n\nevent: note\ndata: {}", "a\xffb": "a\uFFFDb"} {
+	for sent, shown := range map[string]string{"hi\n\nevent: note\ndata: {}": "hi\n\nevent: note\ndata: {}", "a\xff\x00b": "a\uFFFD\uFFFDb"} {
 		ann.post(204, alpha+"/api/board", "board", sent)
 		ofAnn.want(event{"board", shown})
 		ofBob.want(event{"board", shown})
@@ -239,7 +241,7 @@ func TestEarlierNotesStay(t *testing.T) {
 
 // If they all tried at once, each success would make all others read and write again.
 func TestSimultaneousNotesTakeTurns(t *testing.T) {
-	const notes = 60
+	const notes = defaultMaxNotes
 	s := start(t, example)
 	ann := s.signIn("ann")
 
@@ -254,17 +256,42 @@ func TestSimultaneousNotesTakeTurns(t *testing.T) {
 	}
 }
 
-func TestOldNotesAreDeleted(t *testing.T) {
+func TestFullNotebookLosesNoNote(t *testing.T) {
 	_, alpha, _ := serveApp(t)
 	ann := enter(t, alpha+"/sign-up", "ann")
-	for range maxNotes + 1 {
-		ann.post(204, alpha+"/api/notes", "text", "x")
+	for i := range defaultMaxNotes {
+		ann.post(204, alpha+"/api/notes", "text", "x", "id", fmt.Sprint(i+1))
 	}
+	full := ann.get(200, alpha+"/api/notes")
 
-	got := ann.get(200, alpha+"/api/notes")
-	if strings.Count(got, "number") != maxNotes || !strings.Contains(got, `"notes":[{"number":2,`) {
+	ann.post(409, alpha+"/api/notes", "text", "one more")
+	ann.post(204, alpha+"/api/notes", "text", "x", "id", "50") // a retry of the last one
+	if got := ann.get(200, alpha+"/api/notes"); got != full || strings.Count(got, "number") != defaultMaxNotes {
 		t.Errorf("the notes are %s", got)
 	}
+
+	ann.post(204, alpha+"/api/notes/delete", "number", "7", "id", "7")
+	ann.post(204, alpha+"/api/notes", "text", "one more")
+}
+
+func TestRepeatedRequestsActOnce(t *testing.T) {
+	_, alpha, bravo := serveApp(t)
+	ann := enter(t, alpha+"/sign-up", "ann")
+	events, _ := ann.listen(bravo)
+	ann.post(400, alpha+"/api/notes", "text", "x", "id", strings.Repeat("x", maxIDLength+1))
+	ann.post(400, alpha+"/api/notes/delete", "id", "a")
+
+	ann.post(204, alpha+"/api/notes", "text", "first", "id", "a")
+	ann.post(204, bravo+"/api/notes", "text", "first", "id", "a")
+	ann.post(204, alpha+"/api/notes/delete", "number", "1", "id", "a")
+	ann.post(204, alpha+"/api/notes", "text", "second", "id", "b")
+	ann.post(204, bravo+"/api/notes/delete", "number", "1", "id", "a")
+	ann.post(204, alpha+"/api/board", "board", "end")
+
+	events.want(event{"note", `{"number":1,"text":"first","id":"a"}`})
+	events.want(event{"deleted", `{"number":1,"text":""}`})
+	events.want(event{"note", `{"number":1,"text":"second","id":"b"}`})
+	events.want(event{"board", "end"})
 }
 
 // The replicas of the flag -local share their sessions, and end their streams when they stop.
@@ -277,10 +304,13 @@ func TestLocal(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- runLocal(ctx, replicas) }()
+	go func() { done <- runLocal(ctx, replicas, defaultMaxNotes) }()
 
 	for _, r := range replicas {
 		wait.NoError(t, func() error { _, err := http.Head("http://" + r.addr); return err })
+	}
+	if page := newBrowser(t).get(200, "http://"+replicas[0].addr); !strings.Contains(page, "are forgotten") {
+		t.Error("the page does not say that its accounts are temporary")
 	}
 	events, _ := enter(t, "http://"+replicas[0].addr+"/sign-up", "ann").listen("http://" + replicas[2].addr)
 

@@ -27,7 +27,7 @@ var localReplicas = []localReplica{
 }
 
 // runLocal runs replicas in this process, until ctx ends or one stops. Then it deletes their data.
-func runLocal(ctx context.Context, replicas []localReplica) error {
+func runLocal(ctx context.Context, replicas []localReplica, maxNotes int) error {
 	dir, err := os.MkdirTemp("", "webapp")
 	if err != nil {
 		return err
@@ -44,6 +44,7 @@ func runLocal(ctx context.Context, replicas []localReplica) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
+	fmt.Println("Accounts and notes are forgotten when this program stops.")
 	var running sync.WaitGroup
 	errs := make([]error, len(replicas))
 	for i, r := range replicas {
@@ -54,7 +55,9 @@ func runLocal(ctx context.Context, replicas []localReplica) error {
 				node:      kith.Config{Name: r.name, Peers: list, Key: clusterKey, Dir: filepath.Join(dir, r.name)},
 				addr:      r.addr,
 				key:       key,
+				maxNotes:  maxNotes,
 				plainHTTP: true,
+				temporary: true,
 			})
 		})
 	}

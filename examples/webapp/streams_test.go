@@ -91,17 +91,3 @@ func TestFailureIsNoSignOut(t *testing.T) {
 		ann.get(503, s.bravo+"/api/events")
 	})
 }
-
-// A page of kith 0.11.0 passes no ID, and uses its limit at each reconnect. So its stream must last.
-func TestNewStreamAfterASignOutElsewhere(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *service) {
-		laptop, phone := s.signIn("ann"), s.signIn("ann")
-		before, _ := laptop.listen(s.bravo)
-		phone.post(s.success, s.alpha+s.signOutRoute)
-		before.want(ended)
-
-		after, _ := laptop.listen(s.bravo)
-		s.publish("ann", "still live")
-		after.want(event{data: "still live"})
-	})
-}

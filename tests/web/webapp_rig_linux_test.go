@@ -53,6 +53,7 @@ type webapp struct {
 	programs string // the directory of buildWebapp
 	dir      string
 	env      []string
+	flags    []string
 	replicas []*webappReplica
 	haproxy  *process.Process
 	front    string // haproxy's address
@@ -85,10 +86,11 @@ func buildWebapp(t *testing.T) (programs string) {
 }
 
 // startWebapp starts three replicas, which get their peers from a URL.
-func startWebapp(t *testing.T, programs string) *webapp {
+func startWebapp(t *testing.T, programs string, flags ...string) *webapp {
 	w := &webapp{
 		t:          t,
 		programs:   programs,
+		flags:      flags,
 		port:       ports.Reserve(t),
 		healthPort: ports.Reserve(t),
 		secrets:    map[string]string{browserIP: "address"},
@@ -205,6 +207,7 @@ func relayFrom(t *testing.T, ip, target string) string {
 func (w *webapp) start(r *webappReplica) {
 	cmd := exec.Command(filepath.Join(w.programs, "webapp"), "-name", r.name, "-balancers", "127.0.0.0/24",
 		"-http", w.address(r), "-health", fmt.Sprint(r.ip, ":", w.healthPort))
+	cmd.Args = append(cmd.Args, w.flags...)
 	cmd.Dir = w.dir
 	cmd.Env = append([]string{"STATE_DIRECTORY=" + filepath.Join(w.dir, "state"), "PEERS_PATH=" + filepath.Join(w.dir, r.name+".json")}, w.env...)
 	if os.Getenv(isolatedVariable) != "" { // see cutOff

@@ -29,7 +29,7 @@ import (
 func TestWebappTabs(t *testing.T) {
 	long.Costly(t)
 	inOwnNetwork(t, func(programs string) {
-		w := startWebapp(t, programs)
+		w := startWebapp(t, programs, "-notes", "5000")
 		w.startHAProxy()
 		s := openTabs(w, 7)
 
@@ -241,8 +241,6 @@ func (s *tabs) killFor(replicas ...*webappReplica) {
 func (s *tabs) checkRestore() {
 	shown := func(b *tab) string { return b.text("#board") + "\n" + b.text("#notes") }
 	s.catchUp()
-	s.all[0].run(chromedp.Reload()) // now this tab shows exactly the stored notes
-	s.all[0].awaitText("#user", "ann")
 	want := shown(s.all[0])
 
 	first, backup := s.replicas[0], filepath.Join(s.dir, "backup")

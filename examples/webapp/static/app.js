@@ -1,79 +1,143 @@
+import { connect } from "./live.js";
+import { post } from "./post.js";
+
 const $ = (selector) => document.querySelector(selector);
+const copyOf = (template) => $(template).content.cloneNode(true);
 
-const notes = new Map(); // by number: an event can repeat a note that the state has
-let events; // the open stream
-let retry; // the timer for the next one
+const sessionEnded = "Your session has expired, or was ended in another window. Sign in again.";
+const otherTabs = new BroadcastChannel("session");
 
-// showState replaces all that the page shows. Without a user, it asks for a sign-in.
-function showState(state) {
-  $("#user").textContent = state.user ?? "";
-  $("#visitor").hidden = Boolean(state.user);
-  $("main").hidden = !state.user;
-  showBoard(state.board ?? "");
-  notes.clear();
-  showNotes(state.notes ?? []);
-}
+let stream;
+let user; // undefined until the first answer, and "" for a visitor
+let notes = new Map(); // by number: an event can repeat a note that the state has
 
-function showBoard(text) {
-  $("#board").textContent = text;
-}
+// The user and the stream.
 
-function showNotes(added) {
-  for (const note of added) notes.set(note.number, note.text);
-  const newestFirst = [...notes].sort(([a], [b]) => b - a);
-  $("#notes").replaceChildren(
-    ...newestFirst.map(([, text]) => Object.assign(document.createElement("li"), { textContent: text })),
-  );
-}
+// listen opens a stream, which begins with the state.
+function listen() {
+  stream?.close();
+  let interrupted = false;
+  const recovered = () => interrupted && error?.outage && showError();
 
-// A replica of kith 0.11.0 sends "reload" without the state.
-const fetchState = async () => (await fetch("api/notes")).json();
-
-// connect opens a stream that continues after the event with the ID last, or begins with the state.
-function connect(last = "") {
-  events?.close();
-  clearTimeout(retry);
-  events = new EventSource("api/events?lastEventId=" + last);
-
-  const on = (name, handle) =>
-    events.addEventListener(name, (event) => {
-      last = event.lastEventId;
-      handle(event.data);
-    });
-  on("reload", async (data) => showState(data ? JSON.parse(data) : await fetchState()));
-  on("note", (data) => showNotes([JSON.parse(data)]));
-  on("board", showBoard);
-  on("heartbeat", () => {}); // only keeps last current
-  on("denied", () => {
-    events.close();
-    showState({});
-    $("#status").textContent = "";
+  stream = connect("api/events", {
+    reload: (data) => showState(JSON.parse(data)),
+    note: (data) => changeNotes(JSON.parse(data), true),
+    deleted: (data) => changeNotes(JSON.parse(data), false),
+    board: (text) => ($("#board").textContent = text),
+    denied() {
+      recovered();
+      showVisitor(user ? sessionEnded : "");
+    },
+  }, {
+    onStatus(connected) {
+      $("#status").textContent = connected ? "Live" : "Not connected. Trying again…";
+      if (connected) recovered();
+      interrupted = !connected;
+    },
   });
-
-  events.onopen = () => ($("#status").textContent = "Live");
-  events.onerror = () => {
-    $("#status").textContent = "Not connected. Trying again…";
-    // An EventSource reconnects by itself, except after a status such as 503.
-    if (events.readyState === EventSource.CLOSED) retry = setTimeout(connect, 2000 + 3000 * Math.random(), last);
-  };
 }
+
+// setUser removes all that belongs to the former user. New fields have no history to undo, either.
+function setUser(name) {
+  if (name === user) return;
+  showError();
+  user = name;
+  notes.clear();
+
+  $("main").replaceChildren(copyOf("#notebook"));
+  $("#visitor").replaceChildren(copyOf("#sign-in"));
+  $("#user").textContent = user;
+  $("main").hidden = !user;
+  $("#visitor").hidden = Boolean(user);
+}
+
+function showVisitor(reason) {
+  stream.close();
+  setUser("");
+  $("#reason").textContent = isSecureContext ? reason : "Signing in needs HTTPS.";
+  $("#status").textContent = "";
+}
+
+// sessionChanged follows a sign-in or a sign-out in any tab. It does not wait for the stream, which may be down.
+function sessionChanged(signedIn) {
+  showVisitor(signedIn ? "" : "You have signed out.");
+  if (signedIn) listen();
+}
+otherTabs.onmessage = (event) => sessionChanged(event.data);
+
+// The notes.
+
+function showState(state) {
+  setUser(state.user);
+  $("#board").textContent = state.board;
+  notes = new Map(state.notes?.map((note) => [note.number, note]));
+  showNotes();
+}
+
+function changeNotes(note, exists) {
+  if (exists) notes.set(note.number, note);
+  else notes.delete(note.number);
+  showNotes();
+}
+
+function showNotes() {
+  const newestFirst = [...notes.values()].sort((a, b) => b.number - a.number);
+  $("#notes").replaceChildren(...newestFirst.map((note) => {
+    const item = copyOf("#note");
+    item.querySelector("span").textContent = note.text;
+    item.querySelector("[name=number]").value = note.number;
+    item.querySelector("[name=id]").value = note.id ?? "";
+    return item;
+  }));
+}
+
+// The forms.
+
+let error; // the failure that the page shows; see post
+
+// showError shows a failure until it is out of date. Without one, it removes the current one.
+function showError(failure) {
+  error = failure;
+  $("#error").textContent = failure?.message ?? "";
+  if (failure?.seconds) setTimeout(() => error === failure && showError(), 1000 * failure.seconds);
+}
+
+const unsent = new WeakMap(); // by form: a note keeps its ID until it is saved, so that a retry saves it once
 
 document.addEventListener("submit", async (event) => {
   event.preventDefault();
-  const form = event.target;
-  const action = event.submitter.getAttribute("formaction");
-  try {
-    const reply = await fetch(action, { method: "POST", body: new URLSearchParams(new FormData(form)) });
-    $("#error").textContent = reply.ok ? "" : await reply.text();
-    if (!reply.ok) return;
-  } catch (error) {
-    $("#error").textContent = error.message;
-    return;
+  const { target: form, submitter: button } = event;
+  const action = button.getAttribute("formaction");
+  const fields = new URLSearchParams(new FormData(form));
+  const draft = form.querySelector(".draft");
+  const text = draft?.value;
+  if (action === "api/notes") {
+    if (unsent.get(form)?.text !== text) unsent.set(form, { text, id: crypto.randomUUID() });
+    fields.set("id", unsent.get(form).id);
   }
 
-  form.reset();
-  if (action.startsWith("sign-")) connect(); // the user has changed
+  const sender = user;
+  const buttons = form.querySelectorAll("button");
+  showError();
+  buttons.forEach((each) => (each.disabled = true));
+  const failure = await post(action, fields);
+  buttons.forEach((each) => (each.disabled = false));
+
+  if (!failure && action.startsWith("sign-")) {
+    const signedIn = !action.startsWith("sign-out");
+    otherTabs.postMessage(signedIn);
+    sessionChanged(signedIn);
+  } else if (!failure) {
+    unsent.delete(form);
+    if (draft?.value.startsWith(text)) draft.value = draft.value.slice(text.length); // keeps what was typed meanwhile
+  } else if (user === sender) {
+    showError(failure);
+    // A new stream finds out that a user's session has ended, or that a visitor's server is back.
+    if (user ? failure.status === 401 : failure.outage) listen();
+  }
 });
 
-if (!isSecureContext) $("#error").textContent = "Signing in needs HTTPS.";
-connect();
+// The second half of a double click would hit whatever has taken the button's place.
+document.addEventListener("click", (event) => event.detail > 1 && event.target.matches("button") && event.preventDefault());
+
+listen();
