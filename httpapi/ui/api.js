@@ -19,13 +19,24 @@ export function useToken(token) {
 	sessionStorage.setItem(stored, token);
 }
 
+/** decode returns a part of the page's address as text. People type addresses too, so a "%" that encodes nothing stays. */
+export function decode(part) {
+	return part.replace(/(%[\da-f]{2})+/gi, (encoded) => {
+		try {
+			return decodeURIComponent(encoded);
+		} catch { // not UTF-8
+			return encoded;
+		}
+	});
+}
+
 /** takeToken stores a token from the fragment of the page's address, and removes it from there. It returns whether there was one. */
 export function takeToken() {
 	const [, token] = location.hash.match(/^#token=(.*)$/) ?? [];
 	if (token === undefined) {
 		return false;
 	}
-	useToken(decodeURIComponent(token));
+	useToken(decode(token));
 	history.replaceState(null, "", location.pathname);
 	return true;
 }

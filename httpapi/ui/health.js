@@ -105,7 +105,8 @@ function findings({ status, diagnosis }) {
 export function health({ status, nodes, events, diagnosis, examining, lost, updated }, examine) {
 	if (lost) {
 		return el("ul", { class: "findings" },
-			el("li", {}, prose("Start it (your program, or an agent with `systemctl start kith`), or open the page of another node. The other nodes may be healthy.")),
+			el("li", {}, prose("If your program has restarted, its page may be at another port now: run `kith ui` for the address.")),
+			el("li", {}, prose("Otherwise start it (your program, or an agent with `systemctl start kith`), or open the page of another node. The other nodes may be healthy.")),
 			updated && el("li", {}, "Everything below is from ", el("strong", {}, clock(updated)), "."),
 			el("li", { class: "facts" }, `The page tries again every two seconds. The last error: ${lost}.`));
 	}

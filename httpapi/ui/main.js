@@ -1,5 +1,5 @@
 // The status page: what it asks the agent, when, and where it shows the replies.
-import { APIError, address, call, duration, events, takeToken, useToken } from "./api.js";
+import { APIError, address, call, decode, duration, events, takeToken, useToken } from "./api.js";
 import { clock, el, name, show } from "./dom.js";
 import { forwarding } from "./forwarding.js";
 import { health, isOld, mark, nodeTable, oldNotice, verdict } from "./health.js";
@@ -183,8 +183,9 @@ function navigate(event) {
 		start();
 	}
 	const [, section, , arg] = location.hash.match(/^#([a-z]+)(\/(.*))?$/) ?? [];
-	const id = sections[section] ? section : "timeline";
-	current = { id, section: sections[id], arg: arg === undefined ? undefined : decodeURIComponent(arg), prefix: "", shown: firstRows, turn: 0 };
+	const id = Object.hasOwn(sections, section) ? section : "timeline";
+	current = { id, section: sections[id], arg: arg ? decode(arg) : undefined, prefix: "", shown: firstRows, turn: 0 };
+	element("prefix")?.remove(); // show would keep the field, and its text
 	if (state.status) {
 		draw();
 		load();

@@ -23,12 +23,9 @@ export const keys = {
 	title: "Keys",
 	replicated: true,
 	prefix: true,
-	async load({ arg, prefix, shown, signal, ready, data }) {
+	async load({ arg, prefix, shown, signal }) {
 		if (arg === undefined) {
 			return call(`data?stale=true&prefix=${encodeURIComponent(prefix)}&limit=${shown}`, { signal });
-		}
-		if (ready) { // values can be large: one is loaded once
-			return data;
 		}
 		// The first key with this prefix is the key itself, if it exists. In a path, a browser would change some names.
 		const { entries: [entry] } = await call(`data?stale=true&values=true&limit=1&prefix=${encodeURIComponent(arg)}`, { signal });

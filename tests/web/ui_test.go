@@ -144,6 +144,7 @@ func TestStatusPage(t *testing.T) {
 
 	alpha.end()
 	page.awaitText("#verdict", "does not answer")
+	page.awaitText("#findings", "run kith ui for the address")
 	page.awaitText("#top", "connection lost, last data from ")
 	page.screenshots("agent-ended")
 }
