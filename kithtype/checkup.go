@@ -96,8 +96,8 @@ type PortCheckup struct {
 	// Address is host:port, or "" if the port was not tried.
 	Address string `json:"address,omitempty"`
 	// Failure is "" if the peer has answered. Otherwise it is "refused" (no program listens there),
-	// "silent", "key" (the peer has another cluster key), "program" (another program listens there)
-	// or "other".
+	// "silent", "key" (the peer has another cluster key), "program" (another program listens there),
+	// "leaving" (the peer is stopping) or "other".
 	Failure string `json:"failure,omitempty"`
 	// Error is the text of the error, "" if the peer has answered.
 	Error string `json:"error,omitempty"`

@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -71,7 +72,7 @@ func TestPageAfterOrderlyStop(t *testing.T) {
 	page.screenshots("stopped")
 
 	shown, err := chromedp.Run(page.ctx, chromedp.Evaluate[string](`[...shown].join("\n")`))
-	if t.Log(shown); err != nil || page.is(`[...shown].join().includes("cannot reach")`) {
+	if err != nil || strings.Contains(shown, "cannot reach") {
 		t.Errorf("the first finding has been:\n%s\n%v", shown, err)
 	}
 }

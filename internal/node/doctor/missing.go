@@ -38,6 +38,9 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 			out.Stopped = link.Refused(seeds[i].LastError)
 			out.Lookup, _ = errors.AsType[*net.DNSError](seeds[i].LastError)
 		}
+		if out.Status == membership.StatusLeft && (out.LastError == "" || errors.Is(seeds[i].LastError, membership.ErrLeaving)) {
+			out.LastError, out.NotRunning = "it has stopped", true
+		}
 		if peerlist.HasVacated(p) {
 			out.LastError, out.NotRunning = "a new node has taken its address", true
 		}

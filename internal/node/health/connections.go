@@ -30,6 +30,9 @@ var (
 	noCheckup = kind{"no-checkup", warning, aboutConnections, 0}
 )
 
+// whatToStart completes the remedy for a peer that does not run.
+const whatToStart = "(your program, or an agent with `systemctl start kith`)"
+
 // view is how one node reaches a peer.
 type view struct {
 	from *Report
@@ -41,6 +44,14 @@ func (v view) origin() string { return v.from.Status.Name }
 
 // cutOff reports whether the control port has not answered.
 func (v view) cutOff() bool { return v.Control.Failure != "" }
+
+// stopped reports whether the peer has announced its stop: at its control port, or in gossip before
+// it has closed that port.
+func (v view) stopped() bool {
+	listed, _ := netip.ParseAddrPort(v.Control.Address)
+	closed := v.Control.Failure == FailureRefused || v.Control.Failure == FailureOther && !placeholder.Is(listed.Addr())
+	return v.Control.Failure == FailureLeaving || closed && v.Gossip == membership.StatusLeft.String()
+}
 
 // where returns the views for which is holds.
 func where(views []view, is func(view) bool) []view {
@@ -55,7 +66,7 @@ func (d *diagnosis) connections(silent []string) {
 		return v.cutOff() || v.Large.Failure != "" || v.Messages.Failure != ""
 	})
 
-	rest := d.largePackets(d.lookups(views))
+	rest := d.largePackets(d.stoppedPeers(d.lookups(views)))
 	for _, all := range byPeer(rest) {
 		d.controlPort(all)
 	}
@@ -122,6 +133,20 @@ func byPeer(views []view) (groups [][]view) {
 		groups[index[v.Name]] = append(groups[index[v.Name]], v)
 	}
 	return groups
+}
+
+// stoppedPeers adds the peers that have stopped in order, and returns the views of the others. A peer
+// closes its ports one by one, so probes during its stop disagree, and look like faults of the network.
+func (d *diagnosis) stoppedPeers(views []view) []view {
+	stopped := make(map[string]bool)
+	for _, all := range byPeer(where(views, view.stopped)) {
+		v := all[0]
+		stopped[v.Name] = true
+		if !v.Observer { // observers may go at any time
+			d.add(peerMissing, v.Name, "%s has stopped", v.Name).remedy("; start it again %s; %s", whatToStart, d.ifGone(v))
+		}
+	}
+	return where(views, func(v view) bool { return !stopped[v.Name] })
 }
 
 // controlPort adds who does not reach the control port of a peer. all are the views of that peer.
@@ -260,7 +285,7 @@ func (d *diagnosis) down(all []view) {
 			remedy(": find it there with `ss -lntup`, and stop it or change the port in the peers list")
 	case v.Control.Failure == FailureRefused:
 		d.add(peerMissing, v.Name, "%s does not run: nothing listens at %s", v.Name, v.Control.Address).
-			remedy("; start it there (your program, or an agent with `systemctl start kith`); %s", ifGone)
+			remedy("; start it there %s; %s", whatToStart, ifGone)
 	case v.Lookup.Failure == FailureUnknown:
 		d.add(peerMissing, v.Name, "%s does not answer, and DNS has no host %s", v.Name, v.Lookup.Address).
 			remedy(": start it, or correct the name in DNS or in the peers list; %s", ifGone)

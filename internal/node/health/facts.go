@@ -89,6 +89,7 @@ const (
 	FailureRefused = "refused"
 	FailureSilent  = "silent"
 	FailureOther   = "other"
+	FailureLeaving = "leaving" // the peer answers that it is stopping
 	FailureUnknown = "unknown" // DNS has no such name
 	FailureStale   = "stale"   // DNS has an address at which the peer no longer runs
 )
