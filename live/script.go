@@ -1,16 +1,16 @@
 package live
 
 import (
+	"bytes"
 	"crypto/sha256"
-	_ "embed"
+	"embed"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 )
 
 //go:embed script.js
-var script string
+var scriptFile embed.FS
 
 // Script serves the browser's side of a stream: an ES module without dependencies. Mount it at any
 // path, outside your check of the session. Browsers revalidate it, so pages get the fixes of each
@@ -28,12 +28,12 @@ var script string
 // onStatus gets true with the first event of a connection, and false when a connection is lost or
 // the first one fails. Each stream is renewed after some minutes, so expect false for a second now
 // and then. withCredentials sends cookies to another origin too.
-var Script http.HandlerFunc = serveScript
+func Script(w http.ResponseWriter, r *http.Request) {
+	script, _ := scriptFile.ReadFile("script.js") // cannot fail: it is embedded
 
-func serveScript(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Content-Type", "text/javascript; charset=utf-8")
 	header.Set("Cache-Control", "no-cache")
-	header.Set("Etag", fmt.Sprintf(`"%.12x"`, sha256.Sum256([]byte(script))))
-	http.ServeContent(w, r, "", time.Time{}, strings.NewReader(script))
+	header.Set("Etag", fmt.Sprintf(`"%.12x"`, sha256.Sum256(script)))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(script))
 }

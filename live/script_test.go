@@ -14,7 +14,7 @@ func TestScriptIsRevalidated(t *testing.T) {
 	get := func(etag string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/any/path", nil)
 		r.Header.Set("If-None-Match", etag)
-		live.Script.ServeHTTP(w, r)
+		live.Script(w, r)
 		return w
 	}
 

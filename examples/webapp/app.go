@@ -114,7 +114,7 @@ func (a *app) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("GET /{$}", a.showPage)
-	mux.Handle("GET /live.js", live.Script)
+	mux.HandleFunc("GET /live.js", live.Script)
 
 	mux.Handle("POST /sign-up", visitor(a.signUp))
 	mux.Handle("POST /sign-in", visitor(a.signIn))

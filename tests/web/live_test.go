@@ -92,7 +92,7 @@ func startShop(t *testing.T, script string) *shop {
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, shopPage, reports.URL, script) })
-	mux.Handle("GET /live.js", live.Script)
+	mux.HandleFunc("GET /live.js", live.Script)
 	mux.HandleFunc("GET /api/events", s.events)
 	s.server = httptest.NewServer(mux)
 	t.Cleanup(s.server.Close)
@@ -240,7 +240,7 @@ func (s *shop) suffer(lost, back []string) {
 func TestLiveScriptRules(t *testing.T) {
 	long.Test(t)
 	mux := http.NewServeMux()
-	mux.Handle("GET /live.js", live.Script)
+	mux.HandleFunc("GET /live.js", live.Script)
 	mux.Handle("GET /rules.js", http.FileServer(http.Dir("testdata")))
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `<!doctype html><body><script type="module" src="rules.js"></script>`)
