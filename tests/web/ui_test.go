@@ -100,6 +100,9 @@ func TestStatusPage(t *testing.T) {
 	page.click("Ask to release")
 	page.awaitText("#details", "It was asked to release the lock, and has not done so yet.")
 	<-held.Context().Done()
+	if err := held.Release(ctx); err != nil { // a holder that goes on would become a finding
+		t.Fatal(err)
+	}
 	page.click("Keys")
 	page.click(hostile)
 	page.awaitText("pre", hostile)
