@@ -157,6 +157,11 @@ func TestNewcomerGetsNoEarlierEvent(t *testing.T) {
 		s.visit(newcomer, "bravo", time.Second) // a later ID has the same admission
 		s.expect(newcomer, reload, "welcome")
 
+		borrower := newTab("room", "user/eve")
+		borrower.sourceID = s.visited("room", "user/ann").sourceID
+		s.visit(borrower, "bravo", time.Second)
+		s.expect(borrower, reload)
+
 		var admitted int
 		_, err := fmt.Sscanf(first, "%d-", &admitted)
 		s.must(err)

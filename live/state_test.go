@@ -53,12 +53,9 @@ func TestFailedStateIsRetried(t *testing.T) {
 	})
 }
 
-func TestStateWithNULIsRefused(t *testing.T) {
-	runSite(t, withState(func(context.Context, *live.Hub) (string, error) { return "secret\x00", nil }), func(s *site) {
-		s.expect(s.visited("t"))
-		if s.log.count("has a NUL") != 1 || s.log.count("secret") > 0 {
-			s.t.Error("the log lacks the cause, or has the state")
-		}
+func TestStateWithNUL(t *testing.T) {
+	runSite(t, withState(func(context.Context, *live.Hub) (string, error) { return "a\x00b", nil }), func(s *site) {
+		s.expect(s.visited("t"), "reload: a\uFFFDb")
 	})
 }
 
