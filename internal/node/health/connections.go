@@ -48,9 +48,7 @@ func (v view) cutOff() bool { return v.Control.Failure != "" }
 // stopped reports whether the peer has announced its stop: at its control port, or in gossip before
 // it has closed that port.
 func (v view) stopped() bool {
-	listed, _ := netip.ParseAddrPort(v.Control.Address)
-	closed := v.Control.Failure == FailureRefused || v.Control.Failure == FailureOther && !placeholder.Is(listed.Addr())
-	return v.Control.Failure == FailureLeaving || closed && v.Gossip == membership.StatusLeft.String()
+	return v.Control.Failure == FailureLeaving || v.Control.Failure == FailureRefused && v.Gossip == membership.StatusLeft.String()
 }
 
 // where returns the views for which is holds.
