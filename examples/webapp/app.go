@@ -152,7 +152,8 @@ func protect(next http.Handler) http.Handler {
 func (a *app) requireUser(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
-		if a.user(r) == "" {
+		user, shown := a.user(r), r.PostFormValue("user") // a tab may still show the browser's former user
+		if user == "" || shown != "" && shown != user {
 			http.Error(w, "Sign in first.", http.StatusUnauthorized)
 			return
 		}

@@ -73,6 +73,7 @@ func TestAccounts(t *testing.T) {
 	stale.header.Set("Cookie", first.Name+"="+first.Value)
 	stale.get(401, alpha+"/api/notes")
 
+	ann.post(401, alpha+"/api/notes", "text", "from a tab that still shows bob", "user", "bob")
 	ann.header.Set("Sec-Fetch-Site", "cross-site")
 	ann.post(403, alpha+"/api/notes", "text", "from another site")
 }

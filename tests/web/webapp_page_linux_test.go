@@ -137,7 +137,16 @@ func (v *visit) nextUser() {
 		wantClean(b)
 	}
 
+	// The password goes at once, although no stream confirms the sign-in.
+	v.fill("name", v.user)
+	v.fill("password", testPassword)
+	v.click("Sign in")
+	v.awaitText("#status", "Not connected")
+	wantClean(v.tab)
+
 	v.heal()
+	v.awaitText("#user", v.user)
+	v.click("Sign out")
 	v.submit("Sign up", "successor", testPassword)
 	for _, b := range tabs {
 		b.awaitText("#user", "successor")

@@ -60,6 +60,7 @@ function showVisitor(reason) {
 
 // sessionChanged follows a sign-in or a sign-out in any tab. It does not wait for the stream, which may be down.
 function sessionChanged(signedIn) {
+  user = undefined; // also removes a password that was typed here
   showVisitor(signedIn ? "" : "You have signed out.");
   if (signedIn) listen();
 }
@@ -109,6 +110,7 @@ document.addEventListener("submit", async (event) => {
   const { target: form, submitter: button } = event;
   const action = button.getAttribute("formaction");
   const fields = new URLSearchParams(new FormData(form));
+  fields.set("user", user); // the cookie may be another user's by now
   const draft = form.querySelector(".draft");
   const text = draft?.value;
   if (action === "api/notes") {
