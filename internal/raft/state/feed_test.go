@@ -188,6 +188,10 @@ func opPutFor(key, value string, ttl, session uint64) *statepb.Op {
 	return &statepb.Op{Key: key, Value: []byte(value), TtlMs: ttl, Session: session}
 }
 
+func opPutKeeping(key, value string) *statepb.Op {
+	return &statepb.Op{Key: key, Value: []byte(value), KeepLifetime: true}
+}
+
 func opDelete(key string) *statepb.Op { return &statepb.Op{Kind: statepb.Op_DELETE, Key: key} }
 
 func opDeletePrefix(prefix string) *statepb.Op {

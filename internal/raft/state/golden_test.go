@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -126,7 +127,9 @@ func TestGoldenIsComplete(t *testing.T) {
 	for _, part := range append(split(t, storedOne(t, goldenSnapshot)), split(t, storedOne(t, goldenObserverSnapshot))...) {
 		note(part.ProtoReflect(), set)
 	}
-	for _, message := range goldenCounters() {
+	golden := goldenCounters()
+	maps.Copy(golden, goldenLevel7())
+	for _, message := range golden {
 		note(message.ProtoReflect(), set)
 	}
 	messages := (&statepb.Entry{}).ProtoReflect().Descriptor().ParentFile().Messages()

@@ -269,7 +269,8 @@ func (p *pair) queueName() *statepb.QueueName {
 // token returns the token of a random slot in the queue, if there is one.
 func (p *pair) token(name *statepb.QueueName) uint64 {
 	if q := p.model.queues[slotKey{name.Kind, name.Name, ""}]; q != nil {
-		return rapid.SampledFrom(q.slots).Draw(p.T, "slot").Token
+		s := rapid.SampledFrom(q.slots).Draw(p.T, "slot")
+		return rapid.SampledFrom([]uint64{s.Token, s.FencingToken()}).Draw(p.T, "which token")
 	}
 	return 1 + p.revision("token")
 }
@@ -288,6 +289,8 @@ func (p *pair) op() *statepb.Op {
 		return opPutFor(key, "ttl", rapid.Uint64Range(1, 12).Draw(p.T, "ttl"), 0)
 	case 4:
 		return opPutFor(key, "ephemeral", 0, p.session("session"))
+	case 5:
+		return opPutKeeping(key, "7")
 	default:
 		return opPut(key, strings.Repeat("v", rapid.IntRange(0, 60).Draw(p.T, "value")))
 	}

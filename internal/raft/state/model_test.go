@@ -168,10 +168,27 @@ func (m *model) end(id uint64) {
 			delete(m.items, key)
 		}
 	}
+	before := m.clone()
 	for _, name := range slices.SortedFunc(maps.Keys(m.queues), compareQueues) {
 		m.remove(name, func(s Slot) bool { return s.Session == id })
 	}
+	m.promote(before)
 	delete(m.sessions, id)
+}
+
+// promote gives tokens to the members of groups that lead, and waited before.
+func (m *model) promote(before *model) {
+	for _, name := range slices.SortedFunc(maps.Keys(m.queues), compareQueues) {
+		q := m.queues[name]
+		for i, s := range q.slots {
+			held := before.holds(isHeld(groupNamed(name.name), s.Token, 0))
+			if name.kind == statepb.QueueName_GROUP && q.holds(i) && !held {
+				m.revision++
+				m.changed(statepb.Change_QUEUE, name.name, q.revision)
+				q.slots[i].LeadToken, q.slots[i].Revision, q.revision = m.revision, m.revision, m.revision
+			}
+		}
+	}
 }
 
 // remove removes slots from a queue, in the current revision.
@@ -338,7 +355,7 @@ func (m *model) holds(c *statepb.Condition) bool {
 		return false
 	}
 	for i, s := range q.slots {
-		if s.Token == c.Token {
+		if s.Token == c.Token || s.FencingToken() == c.Token {
 			return q.holds(i) && uint64(i) < cmp.Or(c.First, 1<<60)
 		}
 	}
@@ -381,6 +398,9 @@ func (m *model) txn(t *statepb.Txn) *statepb.Result {
 			}
 			if op.TtlMs > 0 {
 				set.Expires = m.time + op.TtlMs
+			}
+			if ok && op.KeepLifetime {
+				set.Expires, set.Session = item.Expires, item.Session
 			}
 			m.items[op.Key] = set
 			touch(op.Key)
@@ -432,7 +452,7 @@ func (m *model) add(op *statepb.Op, r *statepb.OpResult) (refused *statepb.Resul
 		r.TtlMs = item.Expires - m.time
 	}
 	if !exists {
-		item = Item{Key: op.Key, Value: []byte("0"), Created: m.revision + 1, Session: op.Session}
+		item = Item{Key: op.Key, Value: []byte("0"), Created: m.revision + 1}
 	}
 
 	value, ok := new(big.Int).SetString(string(item.Value), 10)
@@ -449,8 +469,10 @@ func (m *model) add(op *statepb.Op, r *statepb.OpResult) (refused *statepb.Resul
 		return m.result(statepb.Result_INVALID)
 	}
 
-	if !exists && op.TtlMs != 0 {
-		item.Expires, r.TtlMs = m.time+op.TtlMs, op.TtlMs
+	if item.Expires == 0 && item.Session == 0 {
+		if item.Session = op.Session; op.TtlMs != 0 {
+			item.Expires, r.TtlMs = m.time+op.TtlMs, op.TtlMs
+		}
 	}
 	r.Previous, r.Sum = item.Revision, sum.Int64()
 	item.Value, item.Revision = []byte(sum.String()), m.revision+1
@@ -498,7 +520,7 @@ func (m *model) enter(e *statepb.Enter) *statepb.Result {
 	for at > 0 && !q.holds(at-1) && q.slots[at-1].Precedence > e.Precedence {
 		at--
 	}
-	slot := Slot{m.revision + 1, e.Session, e.Member, e.Data, m.revision + 1, m.time, e.Precedence, false, e.Limit}
+	slot := Slot{m.revision + 1, e.Session, e.Member, e.Data, m.revision + 1, m.time, e.Precedence, false, e.Limit, 0}
 	entered := &modelQueue{slots: slices.Insert(slices.Clone(q.slots), at, slot)}
 	if e.OnlyIfHeld && !entered.holds(at) {
 		return notHeld()
@@ -541,7 +563,7 @@ func (m *model) atSlot(c *statepb.Command) *statepb.Result {
 		if l != nil && (token == 0 || l.Session != 0) && (s.Session != l.Session || s.Member != l.Member) {
 			return false
 		}
-		return token == 0 || s.Token == token
+		return token == 0 || s.Token == token || s.LeadToken == token
 	})
 	if at < 0 {
 		return m.result(statepb.Result_NO_SLOT)
@@ -553,8 +575,9 @@ func (m *model) atSlot(c *statepb.Command) *statepb.Result {
 	m.revision++
 	switch {
 	case l != nil || c.GetRevoke() != nil && waits:
-		gone := q.slots[at].Token
+		gone, before := q.slots[at].Token, m.clone()
 		m.remove(key, func(s Slot) bool { return s.Token == gone })
+		m.promote(before)
 		return m.result(statepb.Result_OK)
 	case c.GetRevoke() != nil:
 		q.slots[at].Revoked = true

@@ -13,7 +13,7 @@ import (
 
 // Slot is a position in a queue. Slots are never modified, only replaced.
 type Slot struct {
-	Token      uint64 // fencing token: the revision at which the slot was added
+	Token      uint64 // identifies the slot: the revision at which it was added
 	Session    uint64
 	Member     string
 	Data       []byte // read-only
@@ -22,7 +22,11 @@ type Slot struct {
 	Precedence uint64
 	Revoked    bool   // the holder was asked to release the slot
 	Limit      uint64 // the slot holds only while no more than this hold; 0: all hold
+	LeadToken  uint64 // the revision at which a waiting member of a group began to lead, else 0
 }
+
+// FencingToken returns the token that the slot's holder shows to other stores.
+func (s *Slot) FencingToken() uint64 { return cmp.Or(s.LeadToken, s.Token) }
 
 func (s *Slot) size() int64 { return slotSize(s.Member, s.Data) }
 
@@ -34,6 +38,7 @@ func (s *Slot) encode() *statepb.Slot {
 	return &statepb.Slot{
 		Token: s.Token, Session: s.Session, Member: s.Member, Data: s.Data,
 		Revision: s.Revision, Since: s.Since, Precedence: s.Precedence, Revoked: s.Revoked, Limit: s.Limit,
+		LeadToken: s.LeadToken,
 	}
 }
 
@@ -42,6 +47,7 @@ func DecodeSlot(s *statepb.Slot) *Slot {
 	return &Slot{
 		Token: s.GetToken(), Session: s.GetSession(), Member: s.GetMember(), Data: s.GetData(),
 		Revision: s.GetRevision(), Since: s.GetSince(), Precedence: s.GetPrecedence(), Revoked: s.GetRevoked(), Limit: s.GetLimit(),
+		LeadToken: s.GetLeadToken(),
 	}
 }
 
@@ -70,7 +76,7 @@ func (q Queue) Limit() uint64 {
 	return q.holders.limit
 }
 
-// Find returns the position of the slot with the token, where 0 is the head.
+// Find returns the position of the slot with this Token or LeadToken, where 0 is the head.
 func (q Queue) Find(token uint64) (position int, ok bool) {
 	// Tokens ascend, unless slots have different precedences.
 	position = sort.Search(len(q.Slots), func(i int) bool { return q.Slots[i].Token >= token })
@@ -78,7 +84,7 @@ func (q Queue) Find(token uint64) (position int, ok bool) {
 		return position, true
 	}
 
-	position = slices.IndexFunc(q.Slots, func(s *Slot) bool { return s.Token == token })
+	position = slices.IndexFunc(q.Slots, func(s *Slot) bool { return s.Token == token || s.FencingToken() == token })
 	return position, position >= 0
 }
 
@@ -163,8 +169,9 @@ func (m *Machine) insertSlot(q *queue, i int, s *Slot) {
 }
 
 // removeSlots removes the first count slots in q[from:] that match, and the queue if it is empty
-// then. Its cost does not depend on the number of slots behind them.
-func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool) {
+// then. Its cost does not depend on the number of slots behind them. It returns how many of the
+// former holders are left: pass that to promote.
+func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool) (held int) {
 	kept, to := q.Slots[:from], from
 	last := count == len(q.Slots)
 	for ; count > 0; to++ {
@@ -197,6 +204,7 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 	} else {
 		q.Slots = slices.Delete(q.Slots, len(kept), to)
 	}
+	held = q.holders.count
 	q.holders.extend(q.Slots)
 
 	if len(q.Slots) == 0 {
@@ -205,6 +213,22 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 		if isShardQueue(q.Name) {
 			m.shardQueues[q.Kind]--
 		}
+	}
+	return held
+}
+
+// promote gives a new token to each member of a group that has begun to lead, which are the holders
+// after the first held. Waiting members are ordered by precedence, so one may have entered before
+// the leader that it follows. Each token is a change with a revision of its own.
+func (m *Machine) promote(q *queue, held int) {
+	if q.Kind != statepb.QueueName_GROUP || m.cluster.Feature < LeadTokenFeature {
+		return
+	}
+
+	for i := held; i < q.Holding(); i++ {
+		leader := *q.Slots[i]
+		leader.LeadToken = m.revision + 1
+		m.replaceSlot(q.Queue, i, &leader)
 	}
 }
 
@@ -360,8 +384,9 @@ func (m *Machine) leave(l *statepb.Leave) *statepb.Result {
 func (m *Machine) removeSlot(q Queue, i int) *statepb.Result {
 	m.nextRevision()
 	changed := m.mutableQueue(q.Kind, q.Name)
-	m.removeSlots(changed, i, 1, func(*Slot) bool { return true })
+	held := m.removeSlots(changed, i, 1, func(*Slot) bool { return true })
 	m.recordQueue(changed)
+	m.promote(changed, held)
 	return m.ok()
 }
 

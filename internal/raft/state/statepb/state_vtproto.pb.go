@@ -958,6 +958,16 @@ func (m *Op) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeepLifetime {
+		i--
+		if m.KeepLifetime {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.Bound != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64((uint64(*m.Bound)<<1)^uint64((*m.Bound>>63))))
 		i--
@@ -2898,6 +2908,11 @@ func (m *Slot) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LeadToken != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LeadToken))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Limit != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Limit))
 		i--
@@ -3817,6 +3832,9 @@ func (m *Op) SizeVT() (n int) {
 	if m.Bound != nil {
 		n += 1 + protohelpers.SizeOfZigzag(uint64(*m.Bound))
 	}
+	if m.KeepLifetime {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4655,6 +4673,9 @@ func (m *Slot) SizeVT() (n int) {
 	}
 	if m.Limit != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Limit))
+	}
+	if m.LeadToken != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LeadToken))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -7216,6 +7237,26 @@ func (m *Op) UnmarshalVT(dAtA []byte) error {
 			v = (v >> 1) ^ uint64((int64(v&1)<<63)>>63)
 			v2 := int64(v)
 			m.Bound = &v2
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepLifetime", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepLifetime = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -12139,6 +12180,25 @@ func (m *Slot) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Limit |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LeadToken", wireType)
+			}
+			m.LeadToken = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LeadToken |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
