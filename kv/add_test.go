@@ -43,11 +43,17 @@ func TestAddKeepsItsWindow(t *testing.T) {
 	}
 }
 
-func TestAddGivesLifetimesOnlyToNewKeys(t *testing.T) {
+func TestAddGivesLifetimesOnlyToKeysWithout(t *testing.T) {
 	s, n := newCounterStore(t)
 	ctx := t.Context()
 	must(s.Add(ctx, "permanent", 1))
-	must(s.Add(ctx, "permanent", 2, kv.Ephemeral(), kv.TTL(time.Second)))
+	must(s.Add(ctx, "permanent", 2))
+	must(s.Add(ctx, "refunded", -1))
+	if got := must(s.Add(ctx, "refunded", 2, kv.TTL(time.Second))); got.TTL != time.Second {
+		t.Errorf("a key without a lifetime has got the TTL %v", got.TTL)
+	}
+	n.Cluster().Advance(time.Second)
+
 	must(s.Add(ctx, "ephemeral", 1, kv.Ephemeral()))
 	must(s.Add(ctx, "ephemeral", 1))
 	_, err := s.Add(ctx, "ephemeral", 1, kv.Ephemeral(), kv.AtMost(2))

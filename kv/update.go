@@ -4,6 +4,11 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // errChanged means that a round has written nothing, because the key has changed since its read.
@@ -13,9 +18,9 @@ var errChanged = errors.New("kv: the key has changed")
 // changed meanwhile. In that case it repeats all three steps, so fn must have no side effects. fn gets
 // nil if the key does not exist. If fn returns an error, Update returns it and writes nothing.
 //
-// Update takes no options: it drops the key's TTL, makes an ephemeral key permanent, and checks no
-// fence. To write with [TTL] or [IfHeld], use [View.Update] of a [Typed] view. For a counter, use
-// [Store.Add].
+// The key keeps its [Lifetime]: it expires when it would have, or with the same session. A key that
+// Update creates is permanent. To write with [TTL] or [IfHeld], use [View.Update] of a [Typed] view.
+// For a counter, use [Store.Add].
 //
 // Update returns the revision of the write. It blocks and fails as Set does.
 //
@@ -103,7 +108,7 @@ func (u *update) attempt(ctx context.Context, old Entry) (Revision, error) {
 	}
 
 	unchanged := IfRevision(old.Revision).Of(u.key)
-	revision, err := u.store.Set(ctx, u.key, value, append([]SetOption{unchanged}, u.options...)...)
+	revision, err := u.write(ctx, old, value, unchanged)
 	u.pace.attempt = time.Since(began)
 
 	// Any other conflict comes from one of the caller's conditions, so a retry would fail again.
@@ -111,4 +116,36 @@ func (u *update) attempt(ctx context.Context, old Entry) (Revision, error) {
 		return 0, errChanged
 	}
 	return revision, err
+}
+
+// write is Set with the caller's options. Unless they have a lifetime, the key keeps that of old.
+func (u *update) write(ctx context.Context, old Entry, value []byte, unchanged Condition) (Revision, error) {
+	const what = "set"
+	op, conditions := newSet(u.key, value, append([]SetOption{unchanged}, u.options...))
+
+	if given := op.ephemeral || op.encoded.TtlMs != 0; !given && (old.Ephemeral || old.TTL != 0) {
+		err := replica.Read(ctx, u.store.replica, func(m *state.Machine) { keepLifetime(m, op.encoded) })
+		if err != nil {
+			return 0, outcome.With(what, u.key, err, outcome.NotDone)
+		}
+	}
+
+	r, err := u.store.change(ctx, what, u.key, op, conditions)
+	return Revision(r.GetRevision()), err
+}
+
+// keepLifetime makes set keep the lifetime that its key has in m. The write must have a condition on
+// the key's revision.
+//
+// Below state.LifetimeFeature, set repeats the session and the remaining TTL. The key then lasts
+// longer by the time that the write takes to reach the leader.
+func keepLifetime(m *state.Machine, set *statepb.Op) {
+	if m.Cluster().GetFeature() >= state.LifetimeFeature {
+		set.KeepLifetime = true
+		return
+	}
+
+	item, _ := m.Get(set.Key)
+	set.Session = item.Session
+	set.TtlMs = uint64(remaining(item.Expires, m.EstimatedTime()).Milliseconds())
 }

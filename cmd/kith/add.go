@@ -48,7 +48,7 @@ whether DELTA was added, so a second attempt may count twice.
 	boundFlag(f, &options.AtLeast, "at-least", "refuse a decrease to less than `N`")
 	numberFlag(f, &options.IfRevision, "if-rev", "only if the key is at revision `N`")
 	f.BoolVar(&options.IfAbsent, "if-absent", false, "only if there is no such key")
-	timeFunc(f, usualRule, "ttl", "if this creates the key, delete it after this `time`", func(d time.Duration) { options.TTL = d })
+	timeFunc(f, usualRule, "ttl", "if the key is new or permanent, delete it after this `time`", func(d time.Duration) { options.TTL = d })
 
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		writer, err := fence.writer(a, c)
