@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -14,17 +17,37 @@ const (
 	drainTimeout = 2 * time.Second
 	// changeTimeout bounds a change of the members, which takes several commits.
 	changeTimeout = 5 * time.Second
+	// recordTimeout bounds the wait for the entry that records agreed time.
+	recordTimeout = 500 * time.Millisecond
 )
 
 // Leave ends this node's session, so that its locks pass on at once, and hands over its leadership
-// and its vote. Calls that need no session work until FinishLeave. It blocks for seven seconds at
-// most, or until ctx ends.
+// and its vote. Calls that need no session work until FinishLeave. It blocks for less than eight
+// seconds, or until ctx ends.
 func (n *Node) Leave(ctx context.Context) {
 	n.leaving.Store(true)
 	n.EndSession(ctx)
 	if replica := n.current(); replica != nil {
+		n.recordTime(ctx, replica)
 		n.leaveStep(ctx, changeTimeout, replica.Handover,
 			"leaving without handing over leadership and vote: the other nodes treat this one as failed")
+	}
+}
+
+// recordTime commits an entry without an effect if a key has a TTL. When all nodes have stopped,
+// agreed time continues from the last entry (S17). Every node does this, because the leader may be
+// the last to stop, and then has no majority.
+func (n *Node) recordTime(ctx context.Context, replica *consensus.Replica) {
+	expires := false
+	replica.View(func(m *state.Machine) { _, expires = m.NextExpiry() })
+	if !expires {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	if _, err := replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_Txn{Txn: new(statepb.Txn)}}); err != nil {
+		n.log.Debug("leaving without recording the time", "error", err)
 	}
 }
 

@@ -53,6 +53,30 @@ func TestTTLAcrossRestarts(t *testing.T) {
 	}
 }
 
+// Each run is too short for the leader to record the time by itself. It stops last, without a majority.
+func TestTTLInShortRuns(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		sim.WithVoters(t, size, func(t *testing.T, c *kithtest.Cluster) {
+			sim.NoError(c.Node("alpha").KV().Set(t.Context(), "key", nil, kv.TTL(20*time.Second)))
+			for range 6 {
+				time.Sleep(4 * time.Second)
+				leader := sim.AwaitLeader(t, c)
+				for _, n := range append(sim.OtherNodes(c, leader), leader) {
+					c.Leave(n.Name())
+				}
+				for _, name := range kithtest.Names(size) {
+					c.Restart(name)
+				}
+				sim.AwaitReady(t, c)
+			}
+
+			if sim.KeyExists(t, c.Node("alpha"), "key") {
+				t.Errorf("%d nodes have run for longer than the TTL, and the key exists", size)
+			}
+		})
+	}
+}
+
 func TestIdleClusterWithoutTTLWritesNothing(t *testing.T) {
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
