@@ -133,7 +133,7 @@ func (g *Group) read(limit int) (e Explanation, changed uint64, err error) {
 		slots := q.Slots[:min(limit, len(q.Slots))]
 		e.Members = slices.Grow(e.Members, len(slots))
 		for i, s := range slots {
-			e.Members = append(e.Members, newMemberInfo(g.queues.Describe(m, s, i)))
+			e.Members = append(e.Members, newMemberInfo(g.queues.Describe(m, s, i), s))
 		}
 	})
 	return e, changed, err

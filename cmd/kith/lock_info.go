@@ -90,7 +90,7 @@ func (a *app) printQueue(q client.Queue, lock bool) {
 		if len(p.Data) > 0 {
 			data = excerpt(p.Data)
 		}
-		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(p, lock), p.Token, span(time.Duration(p.Age)), orDash(p.Node), data)
+		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(p, lock), p.FencingToken(), span(time.Duration(p.Age)), orDash(p.Node), data)
 	}
 	a.printTable(t)
 	if q.Omitted > 0 {
@@ -161,8 +161,8 @@ func holderToken(ctx context.Context, c *client.Client, args []string) (token ui
 	var holders []string
 	for _, p := range q.Slots {
 		if args[0] == "lock" && p.Holds || args[0] == "group" && p.Position == 0 {
-			holders = append(holders, fmt.Sprintf("%d (%s)", p.Token, p.Name))
-			token = p.Token
+			holders = append(holders, fmt.Sprintf("%d (%s)", p.FencingToken(), p.Name))
+			token = p.FencingToken()
 		}
 	}
 	switch len(holders) {

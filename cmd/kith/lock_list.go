@@ -98,7 +98,7 @@ func (a *app) printGroups(groups []client.Queue) {
 	t := newTable("GROUP", "LEADER", "MEMBERS", "NODE", "TOKEN", "SINCE")
 	for _, q := range groups {
 		leader := q.Slots[0]
-		t.add(q.Name, slotLabel(leader), len(q.Slots)+q.Omitted, orDash(leader.Node), leader.Token, span(time.Duration(leader.Age)))
+		t.add(q.Name, slotLabel(leader), len(q.Slots)+q.Omitted, orDash(leader.Node), leader.FencingToken(), span(time.Duration(leader.Age)))
 	}
 	a.printTable(t)
 }

@@ -101,8 +101,8 @@ func (f FloatingIP) Lead(ctx context.Context, node Node, name string, fn func(co
 func (f FloatingIP) follow(ctx context.Context, node Node, port string) error {
 	ctx, cancel := context.WithTimeout(ctx, associateTimeout)
 	defer cancel()
-	// The token of a member grows with the order of joining, which differs from that of leading in groups with
-	// group.ByPID. The revision of a write that only the leader can make grows with each leader.
+	// The revision of a write that only the leader can make grows with each leader. With group.ByPID,
+	// the member's own token does so only from feature level 7 on.
 	token, err := node.KV().Set(ctx, keyPrefix+f.Address, []byte(node.Name()), kv.IfHeld(group.MemberOf(ctx)))
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ var ownOnly = Filter{After: math.MaxUint64}
 func (f Filter) has(s client.Slot) bool {
 	i := uint64(s.Position)
 	if f.Token != 0 {
-		return s.Token == f.Token
+		return s.Token == f.Token || s.LeadToken == f.Token
 	}
 	return s.Self || i >= f.After && (f.First == 0 || i-f.After < f.First)
 }

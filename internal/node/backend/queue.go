@@ -133,7 +133,8 @@ func (q *Queue) ReadOwn(ctx context.Context, match Match) (own []OwnSlot, revisi
 	err = q.replica.View(func(m *state.Machine) {
 		found, _ := m.Queue(q.name.Kind, q.name.Name)
 		positions := slices.DeleteFunc(ownOnly.positions(m, found, q.by), func(i int) bool {
-			return !match(found.Slots[i].Token, found.Slots[i].Member)
+			s := found.Slots[i]
+			return !match(s.Token, s.Member) && !match(s.FencingToken(), s.Member)
 		})
 
 		all := describeQueue(m, found, positions, q.by, m.Time())
@@ -187,15 +188,16 @@ func newSlot(m *state.Machine, s *state.Slot) (slot client.Slot, owner string) {
 		attempt = attemptOf(s)
 	}
 	return client.Slot{
-		Name:    i.Name,
-		Node:    i.Node,
-		Client:  DecodeOwner(i.Client).Name,
-		Token:   i.Token,
-		Session: s.Session,
-		Attempt: attempt,
-		Data:    s.Data,
-		Age:     client.Millis(i.Age),
-		TTL:     client.Millis(i.TTL),
-		Revoked: i.Revoked,
+		Name:      i.Name,
+		Node:      i.Node,
+		Client:    DecodeOwner(i.Client).Name,
+		Token:     i.Token,
+		LeadToken: s.LeadToken,
+		Session:   s.Session,
+		Attempt:   attempt,
+		Data:      s.Data,
+		Age:       client.Millis(i.Age),
+		TTL:       client.Millis(i.TTL),
+		Revoked:   i.Revoked,
 	}, i.Client
 }

@@ -172,6 +172,7 @@ func (w *watch) found(slot *state.Slot, position, holding int, l *losses) {
 	w.compared++
 	for _, s := range w.slots[slot.Token] {
 		s.look, s.position, s.holds = w.looks, position, position < holding
+		s.noteToken(slot, s.holds)
 		if slot.Revoked {
 			l.revoked = append(l.revoked, s)
 		} else {
