@@ -2,6 +2,7 @@ package transport
 
 import (
 	"math/rand/v2"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,9 @@ const (
 	carrierWatchID = 0
 	// roundInterval is the shortest time between two rounds of a carrier.
 	roundInterval = time.Second
+	// quietHeader accompanies hasCarried: for how many milliseconds the node has carried nothing.
+	// A subscription that is younger has missed nothing. Release 0.12.0 does not send it.
+	quietHeader = "quiet"
 )
 
 // carrier records that this node has carried publications.
@@ -37,6 +41,7 @@ type carrier struct {
 	round    int
 	changed  chan struct{} // closed and replaced when a round begins
 	counting bool          // a goroutine runs count
+	stopped  time.Duration // the uptime at which counting last ended
 }
 
 func (c *carrier) init(m *Messenger) {
@@ -77,8 +82,30 @@ func (c *carrier) beginRound() bool {
 		c.round++
 		close(c.changed)
 		c.changed = make(chan struct{})
+	} else {
+		c.stopped = c.m.uptime()
 	}
 	return c.counting
+}
+
+// quiet returns the header that says for how long this node has carried nothing, at least.
+func (c *carrier) quiet() Header {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.unreported.Load() || c.counting {
+		return nil
+	}
+	return Header{quietHeader: strconv.FormatInt((c.m.uptime() - c.stopped).Milliseconds(), 10)}
+}
+
+// quietOf returns the time in the quietHeader of a confirmation, 0 without a valid one.
+func quietOf(h head) time.Duration {
+	ms, err := strconv.ParseUint(h.header()[quietHeader], 10, 40)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(ms) * time.Millisecond
 }
 
 // offer returns the offer of the current round, and a channel that is closed when the next one

@@ -4,6 +4,9 @@ import (
 	"context"
 )
 
+// noHandlerWarning reports messages from Send that are lost. Their senders learn nothing of that.
+const noHandlerWarning = "dropped messages from Send: their subject has no handler"
+
 // earlyMessages are the messages from Send that wait for a handler during Config.SetUp. Their
 // senders would not learn of a refusal. The mutex of services guards them, so that a new handler
 // gets them before any later call.
@@ -32,6 +35,7 @@ func (m *Messenger) dropEarly() {
 	m.services.mu.Unlock()
 
 	for subject, calls := range early.bySubject {
+		m.log.Warn(noHandlerWarning, "subject", subject, "messages", len(calls))
 		for _, c := range calls {
 			c.release()
 			m.oneWay.end(subject, false)

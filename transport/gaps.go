@@ -1,7 +1,10 @@
 package transport
 
+import "time"
+
 // This file decides when a subscription gets a LagError because it had no connection to a carrier.
-// A gap is reported only to established subscriptions: those for which Ready would have returned.
+// A subscription is established once Ready would have returned. An earlier gap is reported too, but
+// a call of Ready takes that report back.
 
 // maxRounds limits the carriers whose rounds are kept. To forget one costs a needless LagError.
 const maxRounds = 4096
@@ -66,8 +69,18 @@ func (t *subscriptions) reportGapLocked(prefix, carrier string) {
 	}
 }
 
-// connClosed reports a gap to the subscriptions that the peer had confirmed, unless this node has
-// closed the connection because it was idle.
+// reportEarlyGapLocked is reportGapLocked for the subscriptions that are not established. It skips
+// those that began within quiet, a time in which the node has carried nothing.
+func (t *subscriptions) reportEarlyGapLocked(prefix, carrier string, quiet time.Duration) {
+	for _, s := range t.index.byPrefix[prefix] {
+		if !s.established && t.m.uptime()-s.began >= quiet {
+			s.miss(carrier)
+		}
+	}
+}
+
+// connClosed reports a gap to the subscriptions that relied on the connection, unless this node has
+// closed it because it was idle.
 func (t *subscriptions) connClosed(c *peerConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,8 +90,9 @@ func (t *subscriptions) connClosed(c *peerConn) {
 
 	delete(t.conns, c)
 	if !c.uses.isRetired() {
-		for prefix := range c.announced.sent {
+		for prefix := range t.index.byPrefix {
 			if !c.announced.confirmed(prefix) {
+				t.reportEarlyGapLocked(prefix, c.remote.Name, 0)
 				continue
 			}
 			for _, s := range t.index.byPrefix[prefix] {
@@ -90,9 +104,9 @@ func (t *subscriptions) connClosed(c *peerConn) {
 	t.establishAllLocked()
 }
 
-// confirm takes a peer's confirmation of a prefix. Subscriptions that are established already have
-// missed what the peer has carried so far. A hub that was lost may also have carried publications
-// in an earlier run, or reported the rounds of a carrier that has gone since.
+// confirm takes a peer's confirmation of a prefix. Its subscriptions have missed what the peer has
+// carried so far. A hub that was lost may also have carried publications in an earlier run, or
+// reported the rounds of a carrier that has gone since.
 func (t *subscriptions) confirm(c *peerConn, h head) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,6 +121,7 @@ func (t *subscriptions) confirm(c *peerConn, h head) {
 		t.reportRefusalLocked(prefix, c)
 	} else if h.value == hasCarried || c.resumed && t.m.inFleet() {
 		t.reportGapLocked(prefix, c.remote.Name)
+		t.reportEarlyGapLocked(prefix, c.remote.Name, quietOf(h))
 	}
 	t.establishLocked(prefix)
 	t.notifyLocked()
@@ -151,6 +166,9 @@ func (t *subscriptions) checkCarrierLocked(carrier string) {
 	for prefix := range t.index.byPrefix {
 		if !connected || !c.announced.confirmed(prefix) {
 			t.reportGapLocked(prefix, carrier)
+		}
+		if !connected { // otherwise its confirmation says more
+			t.reportEarlyGapLocked(prefix, carrier, 0)
 		}
 	}
 }

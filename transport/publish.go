@@ -9,9 +9,9 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// Publish sends a message to all nodes, including this one, that subscribe to a prefix of the
-// topic, and returns the number of connections it was sent along. It does not block and stores
-// nothing for later subscribers. Subscribers that are not connected, or whose connection has
+// Publish sends a message to all nodes, including this one, that subscribe to the topic, and
+// returns the number of connections it was sent along. It does not block and stores nothing for
+// later subscribers. Subscribers that are not connected, or whose connection has
 // Limits.PublishBacklog bytes of publications waiting, are skipped and receive a LagError. Ctx
 // supplies only the trace context. The error is ErrSubject, ErrTooLarge or ErrClosed, and nothing
 // was sent then.
@@ -100,7 +100,7 @@ func (s *subscribers) subscribe(c *peerConn, h head) error {
 
 	confirmation := packet{kind: kindSubscribed, id: h.id}
 	if c.takesRelayed.Load() && c.m.carrier.carried.Load() {
-		confirmation.value = hasCarried
+		confirmation.value, confirmation.header = hasCarried, c.m.carrier.quiet()
 	}
 	c.sendFromReceiver(confirmation)
 	return nil

@@ -116,7 +116,7 @@ func prefixFlag(cmd *cobra.Command) *cobra.Command {
 				return next(cmd, args)
 			}
 			if len(args) > 0 {
-				return errors.New("give either PREFIX or --prefix")
+				return errors.New("give either an argument or --prefix")
 			}
 			return next(cmd, []string{*prefix})
 		}

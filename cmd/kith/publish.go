@@ -16,10 +16,10 @@ func (a *app) publishCommand() *cobra.Command {
 		Use:     "publish TOPIC [BODY]",
 		GroupID: groupMessages,
 		Short:   "publish a message to all subscribers",
-		Long: `Publishes a message to all programs, on any node, that subscribe to a prefix of TOPIC,
-and prints to how many connections it was passed. Messages are not stored for later
-subscribers. Without BODY, or with "-", the body is read from standard input, but from a
-terminal only with "-".`,
+		Long: `Publishes a message to all programs, on any node, that subscribe to TOPIC, and prints to
+how many connections it was passed. Messages are not stored for later subscribers.
+Without BODY, or with "-", the body is read from standard input, but from a terminal only
+with "-".`,
 		Example: `  kith publish deploy/started v1.4.2
   kith publish config/new < config.yaml`,
 		Args: cobra.RangeArgs(1, 2),
@@ -43,11 +43,12 @@ func (a *app) subscribeCommand() *cobra.Command {
 	var most uint32
 	var exact, raw bool
 	cmd := &cobra.Command{
-		Use:     "subscribe PREFIX",
+		Use:     "subscribe TOPIC",
 		GroupID: groupMessages,
 		Short:   "print published messages",
-		Long: `Prints the messages that any node publishes under topics that begin with PREFIX; "" is
-all topics. With --exact, PREFIX is one whole topic: user.1 then does not match user.17.
+		Long: `Prints the messages that any node publishes under TOPIC. If that is "", or ends in "/",
+"." or ":", it stands for all topics that begin with it. So "user." matches user.17, and
+user.1 does not.
 
 Each line has the peer, the topic and the beginning of the body. It continues
 until it is interrupted, which is exit code 0, until --count messages were received, or
@@ -55,19 +56,23 @@ until the agent ends (code 4). If messages were lost, because a reader or a conn
 was too slow, a line at that place says how many. When all connected peers know of the
 subscription, it prints a line on standard error; it may miss messages before that.`,
 		Example: `  kith subscribe deploy/
-  kith subscribe user.1 --exact
+  kith subscribe user.1
+  kith subscribe --prefix user-
   kith subscribe "" --json | jq .body
   kith subscribe config/new --count 1 --raw > config.yaml`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := cmd.Flags()
 	numberFlag(f, &most, "count", "end after this `number` of messages")
-	f.BoolVar(&exact, "exact", false, "receive only the topic that equals PREFIX")
+	f.BoolVar(&exact, "exact", false, "receive only TOPIC itself, whatever it ends in")
 	f.BoolVar(&raw, "raw", false, "print only the bodies, exactly as they are")
-	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+	a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		subscribe := c.Subscribe
-		if exact {
+		switch {
+		case exact:
 			subscribe = c.SubscribeExact
+		case f.Changed("prefix"):
+			subscribe = c.SubscribePrefix
 		}
 
 		received := uint32(0)
@@ -89,6 +94,10 @@ subscription, it prints a line on standard error; it may miss messages before th
 		}
 		return nil
 	})
+
+	prefixFlag(cmd)
+	f.Lookup("prefix").Usage = "in place of TOPIC: receive all topics that begin with this `text`, whatever it ends in"
+	return cmd
 }
 
 func (a *app) printPublication(p client.Publication, raw bool) error {

@@ -57,7 +57,7 @@ func checkPublications(f *fleet) {
 	f.Helper()
 	var subs []*transport.Subscription
 	for _, n := range f.nodes {
-		subs = append(subs, f.subscribe(n, "new"))
+		subs = append(subs, f.subscribe(n, "new", transport.Prefix()))
 	}
 	other := f.subscribe(f.nodes[len(f.nodes)-1], "weather")
 

@@ -70,8 +70,8 @@ var publications = []test{
 	}},
 	{"Exact", func(c *cluster) {
 		n := c.start("alpha", "bravo")
-		exact := c.subscribe(n[1], "user.1", transport.Exact(), nil, transport.Buffer(1))
-		prefix := c.subscribe(n[1], "user.1")
+		exact := c.subscribe(n[1], "user.1", nil, transport.Buffer(1))
+		prefix := c.subscribe(n[1], "user.1", transport.Prefix())
 		for _, from := range n { // a peer, and the subscriber's own node
 			topics := []string{"user.17", "user.1/a", "user.1"}
 			for _, topic := range topics {
