@@ -50,7 +50,7 @@ func TestLeaveLogsUnhandledMessages(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if time.Sleep(3 * time.Second); how == "is removed" {
+				if time.Sleep(time.Minute + time.Second); how == "is removed" { // no message waits for its handler any more
 					receiver.Unhandle("order")
 				}
 

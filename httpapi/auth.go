@@ -10,12 +10,16 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/kith-go/kith/internal/net/sockowner"
 )
 
 // authorizer decides which requests are answered.
 type authorizer struct {
 	// local: only programs of this machine are served.
 	local bool
+	// sameUser: without tokens, only this process's user and root are served.
+	sameUser bool
 	// tokens: every request needs one of them, if there are any.
 	tokens *atomic.Pointer[[]accessToken]
 	// pages: web pages of other servers have the same origin as the API.
@@ -28,10 +32,11 @@ type accessToken struct {
 	readOnly bool
 }
 
-func newAuthorizer(o Options) authorizer {
+func newAuthorizer(o Options, sameUser bool) authorizer {
 	a := authorizer{
-		local:  o.Local || o.Token == "" && o.ReadToken == "",
-		tokens: new(atomic.Pointer[[]accessToken]),
+		local:    o.Local || o.Token == "" && o.ReadToken == "",
+		sameUser: sameUser,
+		tokens:   new(atomic.Pointer[[]accessToken]),
 	}
 	a.set(o.Token, o.ReadToken)
 	return a
@@ -60,7 +65,28 @@ func (a authorizer) check(r *http.Request, noPages bool) error {
 	if err := a.checkPlace(r, noPages); err != nil {
 		return err
 	}
+	if a.sameUser && len(a.current()) == 0 {
+		return checkUser(r)
+	}
 	return a.checkToken(r)
+}
+
+// checkUser returns nil unless r has come over TCP from another user than this process's or root.
+func checkUser(r *http.Request) error {
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	c, _ := r.Context().Value(connKey{}).(*conn) // nil in a server of the program
+	if !ok || local.Network() != "tcp" || c != nil && c.sameUser.Load() {
+		return nil
+	}
+
+	if err := sockowner.CheckCaller(local.String(), r.RemoteAddr); err != nil {
+		return refuse(http.StatusForbidden, "%v, and a node without a cluster key serves only its own user and root: "+
+			"use a token (kith agent --http-token-file), or let every user in with --http-open (httpapi.Config.Open) or Config.Insecure", err)
+	}
+	if c != nil {
+		c.sameUser.Store(true)
+	}
+	return nil
 }
 
 // isOwner reports whether r comes through a socket of [ListenSocket], which only the user that runs

@@ -256,11 +256,13 @@ func TestProxy(t *testing.T) {
 }
 
 // TestProxyAccess: without a token proxies serve this machine only, and the pages behind them cannot use the API. With one they
-// serve everyone, and the token stays here.
+// need it, unless they are open, and the token stays here.
 func TestProxyAccess(t *testing.T) {
 	backend := echoServer(t)
 	proxies := []Proxy{newProxy(t, "/app", backend.URL)}
-	open, guarded, both := Options{Proxies: proxies}, Options{Proxies: proxies, Token: "secret"}, Options{Proxies: proxies, Token: "secret", ProxyToken: true}
+	proxies = append(proxies, newProxy(t, "/public", backend.URL).Open())
+	open, guarded := Options{Proxies: proxies}, Options{Proxies: proxies, Token: "secret"}
+	local := Options{Proxies: proxies, Token: "secret", Local: true}
 	const token = "Bearer secret"
 	for _, tt := range []struct {
 		options Options
@@ -277,11 +279,14 @@ func TestProxyAccess(t *testing.T) {
 		{open, "/nodes", 403, []string{"Sec-Fetch-Site", "same-origin"}},
 		{open, "/nodes", 403, []string{"Origin", "http://localhost"}},
 		{Options{}, "/nodes", 200, []string{"Sec-Fetch-Site", "same-origin", "Origin", "http://localhost"}},
-		{guarded, "/app/", 200, []string{"Host", "example.com", "Origin", "http://example.org"}},
+		{guarded, "/public/", 200, []string{"Host", "example.com", "Origin", "http://example.org"}},
 		{guarded, "/app/", 200, []string{"Authorization", token}},
 		{guarded, "/nodes", 401, nil},
-		{both, "/app/", 401, nil},
-		{both, "/app/", 200, []string{"Authorization", token}},
+		{guarded, "/app/", 401, nil},
+		{guarded, "/public/", 200, []string{"Authorization", token}},
+		{local, "/app/", 401, nil},
+		{local, "/public/", 200, nil},
+		{local, "/public/", 403, []string{"Host", "example.com"}},
 	} {
 		r := httptest.NewRequest("GET", tt.target, nil)
 		r.Host, r.RemoteAddr = "localhost", "127.0.0.1:50000"

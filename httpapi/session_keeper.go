@@ -77,8 +77,9 @@ type conn struct {
 	lateConn
 	keeper    *sessionKeeper
 	id        string
-	client    netip.Addr // zero for a unix socket
-	owner     bool       // the client uses a socket of ListenSocket
+	client    netip.Addr  // zero for a unix socket
+	owner     bool        // the client uses a socket of ListenSocket
+	sameUser  atomic.Bool // it has passed checkUser
 	keeps     atomic.Bool
 	idle      atomic.Bool
 	shared    atomic.Bool            // it has HTTP/2

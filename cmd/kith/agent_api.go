@@ -18,7 +18,7 @@ func apiFlags(f *pflag.FlagSet, c *httpapi.Config) {
 	f.StringVar(&c.Addr, "http", client.DefaultAddr, "serve the HTTP API at `host:port`; port 0 chooses one, \"off\" leaves only the unix socket")
 	f.StringVar(&c.TokenFile, "http-token-file", "", "`file` with the token that HTTP clients must send; required except on the loopback interface (default with a cluster key: a new one in http.token in the state directory)")
 	f.StringVar(&c.ReadTokenFile, "http-read-token-file", "", "`file` with another token, which allows only to read")
-	f.BoolVar(&c.Open, "http-open", false, "with a cluster key, give all rights to every user of this machine")
+	f.BoolVar(&c.Open, "http-open", false, "give all rights to every user of this machine, without a token")
 	f.StringVar(&c.CertFile, "http-cert-file", "", "serve --http with TLS, with the certificate in this PEM `file`; a renewed one needs no restart")
 	f.StringVar(&c.KeyFile, "http-key-file", "", "a PEM `file` with the private key of --http-cert-file (default: the same file)")
 	f.StringVar(&c.HealthAddr, "health", "", "serve /livez, /readyz and /metrics, and nothing else, at `host:port` to everyone, without a token")

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/fips"
 	"github.com/kith-go/kith/internal/net/sockerr"
+	"github.com/kith-go/kith/internal/net/sockowner"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/retry"
@@ -38,10 +39,11 @@ type Port struct {
 	Off bool
 	// Engine creates the engine.
 	Engine func(zmtp.Config) transport.Engine
-	// Network, Resolve and Clients are passed to the engine.
-	Network zmtp.Network
-	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
-	Clients []string
+	// Network, Resolve, Clients and SameUser are passed to the engine.
+	Network  zmtp.Network
+	Resolve  func(ctx context.Context, host string) ([]netip.Addr, error)
+	Clients  []string
+	SameUser bool
 }
 
 // WithMeter returns a cluster behind which the messenger and kith's engines find m.
@@ -73,7 +75,12 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		Clients:  port.Clients,
 		Network:  port.Network,
 		Resolve:  port.Resolve,
+		SameUser: port.SameUser,
 	})
+	if checker, ok := cfg.Engine.(interface{ SameUser() bool }); port.SameUser && !(ok && checker.SameUser()) {
+		return nil, fmt.Errorf("%w: the engine of Config.Messages.Engine does not ask it", sockowner.ErrUnknown)
+	}
+
 	var err error
 	m.Messenger, err = transport.New(cfg)
 	switch {
