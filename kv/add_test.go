@@ -43,11 +43,11 @@ func TestAddKeepsItsWindow(t *testing.T) {
 	}
 }
 
-func TestAddGivesLifetimesOnlyToKeysWithout(t *testing.T) {
+func TestAddGivesTTLToKeysWithoutLifetime(t *testing.T) {
 	s, n := newCounterStore(t)
 	ctx := t.Context()
 	must(s.Add(ctx, "permanent", 1))
-	must(s.Add(ctx, "permanent", 2))
+	must(s.Add(ctx, "permanent", 2, kv.Ephemeral()))
 	must(s.Add(ctx, "refunded", -1))
 	if got := must(s.Add(ctx, "refunded", 2, kv.TTL(time.Second))); got.TTL != time.Second {
 		t.Errorf("a key without a lifetime has got the TTL %v", got.TTL)

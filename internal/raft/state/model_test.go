@@ -452,7 +452,7 @@ func (m *model) add(op *statepb.Op, r *statepb.OpResult) (refused *statepb.Resul
 		r.TtlMs = item.Expires - m.time
 	}
 	if !exists {
-		item = Item{Key: op.Key, Value: []byte("0"), Created: m.revision + 1}
+		item = Item{Key: op.Key, Value: []byte("0"), Created: m.revision + 1, Session: op.Session}
 	}
 
 	value, ok := new(big.Int).SetString(string(item.Value), 10)
@@ -469,10 +469,8 @@ func (m *model) add(op *statepb.Op, r *statepb.OpResult) (refused *statepb.Resul
 		return m.result(statepb.Result_INVALID)
 	}
 
-	if item.Expires == 0 && item.Session == 0 {
-		if item.Session = op.Session; op.TtlMs != 0 {
-			item.Expires, r.TtlMs = m.time+op.TtlMs, op.TtlMs
-		}
+	if permanent := item.Expires == 0 && item.Session == 0; (!exists || permanent) && op.TtlMs != 0 {
+		item.Expires, r.TtlMs = m.time+op.TtlMs, op.TtlMs
 	}
 	r.Previous, r.Sum = item.Revision, sum.Int64()
 	item.Value, item.Revision = []byte(sum.String()), m.revision+1
