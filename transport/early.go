@@ -55,8 +55,9 @@ func (c *peerConn) findOrHold(h head, body []byte) (_ *service, held bool) {
 		return found, false
 	}
 
+	// Half of Limits.Inbound stays free for the subjects that have handlers.
 	size := int64(len(body))
-	if s.early.bySubject == nil || s.early.count == defaultQueue || m.inbound.Load()+size > int64(m.config.Limits.Inbound) {
+	if s.early.bySubject == nil || s.early.count == defaultQueue || m.inbound.Load()+size > int64(m.config.Limits.Inbound/2) {
 		return nil, false
 	}
 

@@ -13,7 +13,7 @@ func TestMessagesWaitDuringSetUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		setUp, end := context.WithCancel(t.Context())
 		defer end()
-		h := newHarness(t, Config{SetUp: setUp, Limits: Limits{Inbound: 4}})
+		h := newHarness(t, Config{SetUp: setUp, Limits: Limits{Inbound: 8}})
 		send := func(subject string, body byte) { h.accepted.deliver(kindSend, 0, 0, subject, body) }
 
 		var got []byte
