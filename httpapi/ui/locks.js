@@ -94,7 +94,7 @@ function group(queue, context) {
 
 function slots(caption, queue, rows, context) {
 	return [table(caption, ["Name", "Node", ["Token", wideNumeric], ["Session", wideNumeric], ["For", numeric]],
-		rows.map((slot) => [name(slot.name), name(slot.node), slot.token, slot.session, span(slot.age_ms)])),
+		rows.map((slot) => [name(slot.name), name(slot.node), slot.lead_token ?? slot.token, slot.session, span(slot.age_ms)])),
 	more(queue.omitted > 0, context)];
 }
 
