@@ -302,7 +302,8 @@ func TestProxyAccess(t *testing.T) {
 		if h.backends != nil {
 			h.backends.CloseIdleConnections()
 		}
-		if w.Code != tt.code || strings.Contains(w.Body.String(), "secret") {
+		lacksRemedy := tt.target == "/app/" && w.Code == 401 && !strings.Contains(w.Body.String(), "--proxy-open /app")
+		if w.Code != tt.code || lacksRemedy || strings.Contains(w.Body.String(), "secret") {
 			t.Errorf("%s with %q is %d, want %d: %s", tt.target, tt.header, w.Code, tt.code, w.Body)
 		}
 	}
