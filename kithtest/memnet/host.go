@@ -34,6 +34,9 @@ type Host struct {
 // Addr returns the host's address.
 func (h *Host) Addr() netip.Addr { return h.addr }
 
+// InMemory does nothing. It tells a node without a cluster key that no other user can connect.
+func (h *Host) InMemory() {}
+
 // Listen opens a TCP listener on "ip:port" or, for all of the host's addresses, ":port", "0.0.0.0:port" or "[::]:port".
 // Port 0 picks a free port. It fails with EADDRINUSE, EADDRNOTAVAIL for an address of another host, or ENETDOWN without
 // power. It does not block; ctx does not affect the listener.

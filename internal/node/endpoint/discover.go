@@ -100,6 +100,7 @@ func (c *Config) discoveryLink(ctx context.Context, self *peers.Peer, contacts [
 		Feature:       c.Feature,
 		OldestFeature: c.OldestFeature,
 		Key:           c.Key,
+		SameUser:      c.sameUser(),
 		Late:          late.From(ctx),
 		Log:           c.Log,
 	}, nil

@@ -69,6 +69,16 @@ func TestOtherUserCannotJoin(t *testing.T) {
 	}
 }
 
+func TestJoinerAsksNoOtherUser(t *testing.T) {
+	sim.IsolatedEnv(t)
+	theirs := sim.StartNode(t, kith.Config{Name: "theirs", Standalone: true, Dir: t.TempDir(), Insecure: true, Network: newOtherUserNetwork(t)})
+
+	cfg := kith.Config{Name: "ours", Observer: true, Join: theirs.Status().ControlAddr.String()}
+	if _, err := kith.Start(sim.WithTimeout(t, time.Minute), cfg); !strings.Contains(fmt.Sprint(err), "user 4321") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // The other user has the entry of a listed peer. Neither port connects, in either direction.
 func TestOtherUserGetsNoConnection(t *testing.T) {
 	sim.IsolatedEnv(t)
