@@ -46,7 +46,10 @@ func withService(t *testing.T, nodes, count int, test func(t *testing.T, s *serv
 		Logger:     slog.New(slog.DiscardHandler),
 		Patience:   2 * time.Minute,
 	}
+	withOptions(t, nodes, count, options, test)
+}
 
+func withOptions(t *testing.T, nodes, count int, options kithtest.Options, test func(t *testing.T, s *service)) {
 	kithtest.Virtual(t, nodes, options, func(t *testing.T, c *kithtest.Cluster) {
 		s := &service{Cluster: c, t: t, count: count, owners: make(map[int]ownership)}
 		t.Cleanup(s.wg.Wait)

@@ -174,16 +174,15 @@ func (m *localMember) hasSession() bool {
 }
 
 // end leaves the group. Parts remain only if the session has ended, which removes their slots, or if the
-// handle of a client was closed. A worker that had stopped by then leaves the rest to its node.
+// handle of a client was closed.
 func (m *localMember) end() {
 	for _, p := range m.parts {
-		if p.shard != nil {
+		owned := p.shard
+		if owned != nil {
 			m.disown(p)
 		}
-		if m.stopped {
-			m.wg.Go(p.abandon)
-		}
 		m.removePart(p)
+		m.wg.Go(func() { m.dropPart(p, owned) })
 	}
 
 	if m.view.Plan().WorkerIDs()[m.id] || m.isLeaving() {
@@ -194,8 +193,19 @@ func (m *localMember) end() {
 		m.left[m.id] = true
 		m.forgetSaved()
 		_ = m.slot.Leave(m.ctx) // fails only if the slot is gone already
-	} else if m.stopped {
-		m.slot.Abandon()
+	} else {
+		m.drop(m.slot)
+	}
+}
+
+// drop ends the use of a slot when the worker has no session. A worker that had stopped by then has
+// its node give the slot up. Any other worker only forgets the slot. It must, because a node that is
+// cut off or removed never sees the slot leave its queue, and Leave would wait for it.
+func (m *localMember) drop(slot *queue.Slot) {
+	if m.stopped {
+		slot.Abandon()
+	} else {
+		slot.ForgetIfLeaseEnded()
 	}
 }
 

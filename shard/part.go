@@ -347,21 +347,27 @@ func (m *localMember) leave(p *part) {
 	p.command = m.background(p.wake, func() (*queue.Slot, error) {
 		if allowed {
 			_ = slot.Leave(m.ctx) // fails only if the slot is gone already
+		} else {
+			slot.ForgetIfLeaseEnded()
 		}
 		return nil, nil
 	})
 }
 
-// abandon gives up the slot of a removed part. It first waits for a pending command, which may
-// still return a slot.
-func (p *part) abandon() {
+// dropPart passes the slot of a removed part to drop. It first waits for the function of the shard
+// owned, which may be nil, and for a pending command, which may still return a slot.
+func (m *localMember) dropPart(p *part, owned *Shard) {
+	if owned != nil {
+		<-owned.done
+	}
+
 	slot := p.slot
 	if c := p.command; c != nil {
 		<-c.done
 		slot = c.slot
 	}
 	if slot != nil {
-		slot.Abandon()
+		m.drop(slot)
 	}
 }
 
