@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/serving"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -88,7 +89,9 @@ func (x *relay) tunnel() error {
 	if err != nil {
 		return err
 	}
-	x.seemsEndless()
+	if x.seemsEndless(); x.endless {
+		defer serving.Exempt(x.r.Context())()
+	}
 
 	var up sync.WaitGroup
 	up.Go(func() {

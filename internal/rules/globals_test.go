@@ -162,6 +162,9 @@ func TestNoGlobalState(t *testing.T) {
 			if (path == "config_check.go" || path == "replica/run.go" || path == "client/shard_journal.go") && name == "slog.Default" {
 				continue // documented for a nil Config.Logger, and for the journals of clients
 			}
+			if path == "replica/default_mux.go" {
+				continue // hides a page that a dependency has put on the default mux
+			}
 			t.Errorf("%s: %s is shared by the whole process", path, name)
 		}
 		if strings.HasPrefix(path, "internal/") || strings.HasPrefix(path, "metrics/") { // a collector is a type of Prometheus
