@@ -79,8 +79,8 @@ func TestOrderlyMove(t *testing.T) {
 				var wg sync.WaitGroup
 				for _, name := range entries {
 					wg.Go(func() { s.expect(name, "/short", "200 finished <nil>") })
-					wg.Go(func() { s.expect(name, "/events", "200 "+forward.ErrMoved.Error()) })
-					wg.Go(func() { s.expect(name, "/deaf", "200", "broken") })
+					wg.Go(func() { s.expectGet(name, "/events", "200 "+forward.ErrMoved.Error()) })
+					wg.Go(func() { s.expectGet(name, "/deaf", "200", "broken") })
 					wg.Go(func() { s.expect(name, "/socket", "101 "+forward.ErrMoved.Error()) })
 					wg.Go(func() { s.expect(name, "/detached", "101 still open") })
 				}
@@ -93,6 +93,34 @@ func TestOrderlyMove(t *testing.T) {
 				}
 				sim.TakesAtMost(t, 600*time.Millisecond, "the rest of the move", wg.Wait)
 			})
+		})
+	}
+}
+
+// The events that answer a POST are a result, so a part of them must not end as the whole does.
+func TestStreamedAnswerIsNotEndless(t *testing.T) {
+	answer := func(w http.ResponseWriter, r *http.Request) {
+		beginEvents(w)
+		if r.URL.Path == "/slow" {
+			<-r.Context().Done()
+		} else if time.Sleep(time.Second); r.Context().Err() == nil {
+			io.WriteString(w, "finished")
+		}
+	}
+
+	for _, leaves := range entries {
+		forBothDuties(t, func(t *testing.T, s *site) {
+			s.listen(entries...)
+			s.serve("alpha", answer)
+
+			var wg sync.WaitGroup
+			defer wg.Wait()
+			for _, name := range []string{leaves, "charlie"} {
+				wg.Go(func() { s.expect(name, "/", "200 finished") })
+				wg.Go(func() { s.expect(name, "/slow", "200", "broken") })
+			}
+			time.Sleep(100 * time.Millisecond)
+			s.Leave(leaves)
 		})
 	}
 }

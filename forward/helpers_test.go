@@ -177,7 +177,17 @@ func (s *site) open(ctx context.Context, name, path string, header ...string) (*
 // expect checks that the status, outcome, body and error of a request contain the texts.
 func (s *site) expect(name, path string, texts ...string) {
 	s.t.Helper()
-	got := describe(s.open(s.ctx, name, path))
+	s.checkReply(name, path, describe(s.open(s.ctx, name, path)), texts)
+}
+
+// expectGet is expect for a GET.
+func (s *site) expectGet(name, path string, texts ...string) {
+	s.t.Helper()
+	s.checkReply(name, path, describe(s.client.Get(s.url(name, path))), texts)
+}
+
+func (s *site) checkReply(name, path, got string, texts []string) {
+	s.t.Helper()
 	for _, text := range texts {
 		if !strings.Contains(got, text) {
 			s.t.Errorf("%s at %s: got %q, want %q", path, name, got, text)

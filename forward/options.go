@@ -30,7 +30,8 @@ func MaxForwarded(n int) Option { return func(h *Handler) { h.maxForwarded = n }
 // as does an event stream that the handler flushes. All other requests get time to finish; see [Handler.Serve].
 //
 // Without the option, or with a nil function, a request is endless once its handler has hijacked the
-// connection or begun an event stream. The function replaces that rule, so include your WebSockets.
+// connection, or has begun an event stream in reply to a GET. The function replaces that rule, so
+// include your WebSockets.
 //
 // The function runs concurrently, on the node that takes a request and on the one that serves it. It
 // sees neither path values nor the values of outer middleware, and must not read the body.

@@ -48,7 +48,7 @@ var rows = []row{
 
 	{name: "events", serve: events, call: readHalves("GET"), endless: true, want: `data:two`, cut: `"data:one\\n\\n"`},
 	{name: "gin events", serve: ginEvents, call: readHalves("GET"), endless: true, want: `data:two`, cut: `"data:one\\n\\n"`},
-	{name: "streamed answer", serve: events, call: readHalves("POST"), declared: true, want: `data:two`, cut: broken},
+	{name: "streamed answer", serve: events, call: readHalves("POST"), want: `data:two`, cut: broken},
 
 	{name: "grpc unary", serve: grpcServer, call: grpcUnary, only: http2, want: `^one .*OK`, cut: `Unavailable|Internal`},
 	{
