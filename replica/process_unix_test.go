@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -61,6 +62,11 @@ func TestMain(m *testing.M) {
 		signal.Ignore(os.Interrupt)
 	}
 
+	ctx := context.Background()
+	if os.Getenv("NOTIFY_CONTEXT") != "" {
+		ctx, _ = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	}
+
 	var cfg replica.Config
 	cfg.Node = kith.Config{Name: "alpha", Dir: os.Getenv("DIR"), Logger: slog.Default()}
 	cfg.API.HealthAddr, cfg.API.Addr = os.Getenv("HEALTH"), os.Getenv("API")
@@ -74,13 +80,19 @@ func TestMain(m *testing.M) {
 		cfg.Linger = &linger
 	}
 
-	if err := replica.Run(context.Background(), cfg, program); err != nil {
+	if err := replica.Run(ctx, cfg, program); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // launch starts a program as alpha, the first of so many peers.
 func launch(t *testing.T, program string, peers int, env ...string) *process.Process {
+	t.Helper()
+	return process.Start(t, command(t, program, peers, env...))
+}
+
+// command returns the command that launch starts.
+func command(t *testing.T, program string, peers int, env ...string) *exec.Cmd {
 	t.Helper()
 	var entries []string
 	for i, name := range []string{"alpha", "bravo", "charlie"}[:peers] {
@@ -98,7 +110,7 @@ func launch(t *testing.T, program string, peers int, env ...string) *process.Pro
 	cmd := process.Self()
 	cmd.Env = []string{"KITH_TEST_PROGRAM=" + program, "PEERS_PATH=" + path, "DIR=" + filepath.Join(dir, "state"), "STATE_DIRECTORY=" + dir, "TMPDIR=" + dir}
 	cmd.Env = append(cmd.Env, env...)
-	return process.Start(t, cmd)
+	return cmd
 }
 
 func wantExit(t *testing.T, p *process.Process, code int, lastLine ...string) {
@@ -151,6 +163,29 @@ func TestSignals(t *testing.T) {
 	}
 }
 
+// The stop's messages go to a pipe without a reader, as after Ctrl-C behind tee.
+func TestSurvivesReloadAndBrokenLog(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+
+	cmd := command(t, "idle", 1)
+	cmd.Stderr = writer
+	p := process.Start(t, cmd)
+	p.AwaitLine(t, "here")
+	reader.Close()
+
+	if p.Signal(syscall.SIGHUP); p.EndsWithin(time.Second) {
+		t.Fatal("SIGHUP has ended the process")
+	}
+	p.Signal(syscall.SIGINT)
+	wantExit(t, p, 0)
+}
+
 func TestSignalDuringStart(t *testing.T) {
 	t.Parallel()
 	silent := occupy(t)
@@ -188,6 +223,10 @@ func TestSecondSignal(t *testing.T) {
 	t.Parallel()
 	t.Run("SIGTERM", func(t *testing.T) { testSecondSignal(t, syscall.SIGTERM) })
 	t.Run("SIGINT in a background job", func(t *testing.T) { testSecondSignal(t, syscall.SIGINT, "IGNORE_SIGINT=1") })
+	t.Run("beside NotifyContext", func(t *testing.T) { testSecondSignal(t, syscall.SIGTERM, "NOTIFY_CONTEXT=1") })
+	t.Run("beside NotifyContext in a background job", func(t *testing.T) {
+		testSecondSignal(t, syscall.SIGINT, "NOTIFY_CONTEXT=1", "IGNORE_SIGINT=1")
+	})
 }
 
 func testSecondSignal(t *testing.T, sig os.Signal, env ...string) {
