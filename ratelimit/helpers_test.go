@@ -160,8 +160,8 @@ func (b *logBuffer) String() string {
 // warnings returns the lines about calls that could not be counted.
 func (b *logBuffer) warnings() []string { return b.linesWith("rate limit cannot count calls") }
 
-// proxyWarnings returns the lines about visitors who share a proxy's limit.
-func (b *logBuffer) proxyWarnings() []string { return b.linesWith("counts a proxy as one client") }
+// proxyErrors returns the lines about unknown proxies.
+func (b *logBuffer) proxyErrors() []string { return b.linesWith("refuses the requests of a proxy") }
 
 func (b *logBuffer) linesWith(text string) (lines []string) {
 	for line := range strings.Lines(b.String()) {

@@ -2,13 +2,14 @@ package ratelimit
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
 	"time"
 )
 
 // Middleware returns middleware that counts each request as one call. client says who has sent the
-// request: use [ByAddress], or return the user that you have authenticated. Never return a header
+// request: use [ByAddress] or [ByPeer], or return the user that you have authenticated. Never return a header
 // that senders can choose freely. All requests for which client returns "" share one limit, so keep
 // the sign-in outside a limit for each user. Middleware panics if client is nil.
 //
@@ -20,9 +21,8 @@ import (
 //	X-RateLimit-Remaining  Result.Remaining
 //	X-RateLimit-Reset      the end of the window, in Unix seconds, rounded up
 //
-// If it refuses the connection's own private, loopback or Unix peer, and the request has a header
-// that proxies add, all visitors probably share one limit. The node's logger then gets a warning
-// with that peer and the remedy, at most once in 10 s.
+// It answers 500 for [ErrUnknownProxy]. The proxy's address goes only to the node's logger, at most
+// once in 10 s.
 func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handler) http.Handler {
 	if client == nil {
 		panic("ratelimit: Middleware needs a function that names the client, such as ByAddress()")
@@ -31,8 +31,11 @@ func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handle
 
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			sender := client(r)
-			result, err := l.Allow(context.WithoutCancel(r.Context()), sender)
+			result, err := l.Allow(context.WithoutCancel(r.Context()), client(r))
+			if errors.Is(err, ErrUnknownProxy) {
+				http.Error(w, ErrUnknownProxy.Error(), http.StatusInternalServerError)
+				return
+			}
 
 			// The names are in canonical form, which Set need not copy.
 			header := w.Header()
@@ -49,7 +52,6 @@ func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handle
 			header.Set("X-Ratelimit-Remaining", strconv.Itoa(result.Remaining))
 			header.Set("X-Ratelimit-Reset", strconv.FormatInt(end.Unix(), 10))
 			if !result.Allowed {
-				l.warnIfProxy(r, sender, client)
 				refuse(w, http.StatusTooManyRequests, result.RetryAfter)
 				return
 			}

@@ -63,7 +63,7 @@ func TestRealProxies(t *testing.T) {
 			}
 
 			t.Run(name+" to "+network, func(t *testing.T) {
-				proxy, before := start(t, byAddress("127.0.0.1/32")), len(log.proxyWarnings())
+				proxy, before := start(t, byAddress("127.0.0.1/32")), len(log.proxyErrors())
 
 				var floods sync.WaitGroup
 				for _, visitor := range visitors {
@@ -76,18 +76,21 @@ func TestRealProxies(t *testing.T) {
 				floods.Go(func() { flood(t, "127.0.0.1", proxy) }) // it is trusted, so its forgeries count
 				floods.Wait()
 
-				if got := log.proxyWarnings()[before:]; len(got) > 0 {
-					t.Errorf("got the warnings %q", got)
+				if got := log.proxyErrors()[before:]; len(got) > 0 {
+					t.Errorf("got the errors %q", got)
 				}
 			})
 
 			t.Run(name+" to "+network+", not named", func(t *testing.T) {
-				proxy, before := start(t, byAddress()), len(log.proxyWarnings())
-				if n := flood(t, visitors[0], proxy) + flood(t, visitors[1], proxy); n != calls {
-					t.Errorf("two visitors were served %d times, want %d", n, calls)
+				client := clientFrom(visitors[0])
+				defer client.CloseIdleConnections()
+
+				reply, err := client.Head("http://" + start(t, byAddress()).String())
+				if err != nil {
+					t.Fatal(err)
 				}
-				if len(log.proxyWarnings()) == before {
-					t.Error("no warning")
+				if reply.Body.Close(); reply.StatusCode != http.StatusInternalServerError {
+					t.Errorf("got %s", reply.Status)
 				}
 			})
 		}
@@ -100,10 +103,14 @@ func TestRealProxies(t *testing.T) {
 	}
 }
 
+func clientFrom(address string) *http.Client {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
+	return &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext}, Timeout: wait.Patience}
+}
+
 // flood sends each forgery many times from an address, and returns how many requests were served.
 func flood(t *testing.T, from string, proxy net.Addr) (served int) {
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
-	client := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext}, Timeout: wait.Patience}
+	client := clientFrom(from)
 	defer client.CloseIdleConnections()
 
 	for i := range 20 * len(forgeries) {
