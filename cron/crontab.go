@@ -23,7 +23,7 @@ const (
 
 // AddFile adds the jobs of a crontab, and follows its changes until ctx or the node ends, or until
 // [Schedule.Stop]. It blocks only while it reads the file, and fails if that fails. The options
-// apply to all lines that do not say otherwise.
+// apply to all lines that do not say otherwise. [Add] says what becomes of running calls.
 //
 // A job is a line with a schedule, "|", and a call in JSON. # begins a comment. A line CRON_TZ=ZONE
 // sets the time zone of the jobs below it; other lines of the form NAME=VALUE are ignored.
@@ -55,12 +55,12 @@ func AddFile(ctx context.Context, node Node, path string, options ...Option) (*S
 	c := &crontab{
 		Schedule: newSchedule(ctx, node),
 		path:     path,
-		options:  withClockOf(node, options),
+		options:  withDefaultsOf(node, options),
 		entries:  make(map[string]*entry),
 	}
 	c.log = c.logger()
 	c.apply(text)
-	c.wg.Go(func() { c.follow(text) })
+	c.start(func() { c.follow(text) })
 	return c.Schedule, nil
 }
 
@@ -87,7 +87,7 @@ type entry struct {
 }
 
 func (c *crontab) logger() *slog.Logger {
-	j := job{log: slog.New(slog.DiscardHandler)}
+	var j job
 	for _, o := range c.options {
 		if o != nil {
 			o(&j)
@@ -191,7 +191,7 @@ func (c *crontab) replaceJobs(lines []line, kept map[int]string) int {
 	}
 	for name, l := range wanted {
 		if e := c.entries[name]; e == nil || e.removed {
-			c.entries[name] = c.start(l.job, e)
+			c.entries[name] = c.startJob(l.job, e)
 		}
 		c.entries[name].text = l.text
 	}
@@ -207,8 +207,8 @@ func isClosed(c chan struct{}) bool {
 	}
 }
 
-// start schedules a job, when the former one of that name has ended.
-func (c *crontab) start(j *job, former *entry) *entry {
+// startJob schedules a job, when the former one of that name has ended.
+func (c *crontab) startJob(j *job, former *entry) *entry {
 	scheduling, remove := context.WithCancel(c.scheduling)
 	e := &entry{job: j, remove: remove, ended: make(chan struct{})}
 	c.wg.Go(func() {

@@ -124,6 +124,17 @@ func (l *leader) awaitCalls() {
 			l.cancelCalls()
 		}
 		l.wait(nil, retryDelay)
+		l.deferDue()
+	}
+}
+
+// deferDue leaves the fire times that have passed during a drain to the next leader, if the running
+// calls are no reason to skip them.
+func (l *leader) deferDue() {
+	r := &l.record
+	if due, _ := l.times.due(r.Claimed, l.clock(), l.catchUp); l.overlap && due.After(r.Deferred) {
+		r.Deferred = due
+		_ = l.save() // the next write repeats it
 	}
 }
 
@@ -161,6 +172,7 @@ func (l *leader) takeOver(ctx context.Context) error {
 	restored := fromBackup && !l.atLeastOnce
 	if fromBackup || changed && !r.Claimed.IsZero() { // the record does not show which calls were due and made
 		r.ignoreMissed(l.since)
+		r.Deferred = time.Time{}
 	}
 	if changed && !r.Claimed.IsZero() && r.Claimed.Before(l.added) {
 		r.Claimed = l.added // it has missed no fire times before
@@ -210,7 +222,10 @@ func (l *leader) inheritCalls(ctx context.Context) (runs []Run, err error) {
 		if detached {
 			return []Run{*r.Last}, nil
 		}
-		r.Last.Error = fmt.Sprintf("unknown: %s stopped during the call", r.Leader)
+		if err == nil {
+			r.Last.Error = fmt.Sprintf("unknown: %s stopped during the call", r.Leader)
+			l.logFailure(*r.Last)
+		}
 		return nil, err
 	}
 
@@ -226,7 +241,12 @@ func (l *leader) inheritCalls(ctx context.Context) (runs []Run, err error) {
 // due returns the fire time to claim now, if there is one, and the next one.
 func (l *leader) due(now time.Time) (due, next time.Time) {
 	if last := l.record.Claimed; last.IsZero() || last.Sub(now) > l.catchUp { // a new job, or clocks were corrected
-		l.record.Claimed = now
+		l.record.Claimed, l.record.Deferred = now, time.Time{}
+	}
+
+	first := l.times.next(later(l.record.Claimed, now.Add(-l.catchUp)))
+	if l.overlap && !first.IsZero() && !first.After(l.record.Deferred) && !first.After(now) {
+		return first, l.times.next(first)
 	}
 	return l.times.due(l.record.Claimed, now, l.catchUp)
 }
@@ -352,7 +372,7 @@ func (l *leader) finish(end callEnd) {
 		r.Claimed, r.Last = end.FireTime.Add(-time.Nanosecond), l.previous
 	default:
 		if end.Error != "" {
-			l.log.Warn("scheduled call failed", "job", l.name, "time", end.FireTime, "error", end.Error)
+			l.logFailure(end.Run)
 		}
 		r.Unfinished = slices.DeleteFunc(r.Unfinished, end.FireTime.Equal)
 		if latest {
@@ -360,6 +380,10 @@ func (l *leader) finish(end callEnd) {
 		}
 	}
 	l.saveResult()
+}
+
+func (l *leader) logFailure(run Run) {
+	l.log.Warn("scheduled call failed", "job", l.name, "time", run.FireTime, "error", run.Error)
 }
 
 // saveResult saves the record, as soon as that succeeds. If the term ends first, the next leader

@@ -10,12 +10,8 @@ func (l *leader) noteMissed(due, now time.Time) bool {
 		r.Missed, r.MissedUntil = time.Time{}, time.Time{}
 	}
 
-	known := r.Claimed
-	if r.MissedUntil.After(known) {
-		known = r.MissedUntil
-	}
-	first := l.times.next(known)
-	if first.IsZero() || first.After(now) || first.Equal(due) {
+	first := l.times.next(later(r.Claimed, r.MissedUntil))
+	if first.IsZero() || first.After(now) || !due.IsZero() && !first.Before(due) {
 		return false
 	}
 

@@ -29,6 +29,9 @@ type recordExtra struct {
 	Unfinished []time.Time `json:"unfinished,omitempty"`
 	// Leased is set while a stand-in has calls in progress.
 	Leased bool `json:"leased,omitempty"`
+	// Deferred is the last fire time that has passed while a leader with Overlap drained. Each fire
+	// time after Claimed and up to this one still gets its call.
+	Deferred time.Time `json:"deferred,omitzero"`
 }
 
 // bareRecord is the least that the next leader needs.

@@ -93,11 +93,15 @@ func isRepeated(t time.Time) bool {
 // due returns the latest fire time after last and not after now, zero if there is none within the window, and the first one
 // after now.
 func (s times) due(last, now time.Time, window time.Duration) (due, next time.Time) {
-	if earliest := now.Add(-window); last.Before(earliest) {
-		last = earliest
-	}
-	for next = s.next(last); !next.IsZero() && !next.After(now); next = s.next(next) {
+	for next = s.next(later(last, now.Add(-window))); !next.IsZero() && !next.After(now); next = s.next(next) {
 		due = next
 	}
 	return due, next
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

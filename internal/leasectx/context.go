@@ -28,6 +28,9 @@ func Inherit(child context.Context) context.Context {
 	return child
 }
 
+// IsDerived reports whether ctx is derived from a context of [New].
+func IsDerived(ctx context.Context) bool { return ctx.Value(ancestorKey{}) != nil }
+
 // WithCancel is context.WithCancel followed by [Inherit].
 func WithCancel(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
