@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -65,6 +66,28 @@ func TestStoppedWriterIsRefused(t *testing.T) {
 	third.Terminate()
 	first.Terminate()
 	store.Terminate()
+}
+
+// TestEndOfInput: the exit code is 0 only if the store has the last line, which it takes after the
+// stop has begun.
+func TestEndOfInput(t *testing.T) {
+	long.Test(t)
+	for status, want := range map[int]int{http.StatusOK: 0, http.StatusPreconditionFailed: 1} {
+		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPut {
+				time.Sleep(200 * time.Millisecond)
+				w.WriteHeader(status)
+			}
+		}))
+		defer store.Close()
+
+		writer := replicas.New(t, "alpha").Start("alpha", "-store", store.URL)
+		writer.WriteLine("last")
+		writer.CloseInput()
+		if code := writer.AwaitExit(t); code != want || writer.HasPrinted(`has written "last"`) != (want == 0) {
+			t.Errorf("after status %d, the exit code is %d, and the output %q", status, code, writer.Lines())
+		}
+	}
 }
 
 // TestStoreRemembersTokens: a reopened store has the same value and refuses the same tokens.

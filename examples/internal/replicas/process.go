@@ -22,7 +22,7 @@ type Process struct {
 
 	*process.Process
 	t     testing.TB
-	stdin io.Writer
+	stdin io.WriteCloser
 }
 
 // Run starts the example with args only. The name appears in messages of the test.
@@ -62,6 +62,12 @@ func (p *Process) WriteLine(line string) {
 	p.t.Helper()
 	_, err := io.WriteString(p.stdin, line+"\n")
 	p.must(err)
+}
+
+// CloseInput ends the standard input of the process.
+func (p *Process) CloseInput() {
+	p.t.Helper()
+	p.must(p.stdin.Close())
 }
 
 // Pause suspends the process until [Process.Resume].
