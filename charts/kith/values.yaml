@@ -67,7 +67,7 @@ observers:
   healthPort: 2034 # where it serves /livez, /readyz and /metrics; 0 if it does not
   resources:
     requests: {cpu: 50m, memory: 256Mi} # at least 1.5 times the quota, and 64Mi more
-  terminationGracePeriodSeconds: 30
+  terminationGracePeriodSeconds: 60 # above the longest stop of package replica, 49 s by default
   podAnnotations: {}
   podLabels: {}
   nodeSelector: {}

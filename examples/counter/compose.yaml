@@ -12,7 +12,7 @@ x-replica: &replica
     COUNTER_KEY: ${COUNTER_KEY:?set it to the output of kith keygen}
     STATE_DIRECTORY: /var/lib/counter
   restart: unless-stopped
-  stop_grace_period: 35s
+  stop_grace_period: 40s
 
 services:
   counter-0:

@@ -46,7 +46,7 @@ spec:
       labels: {app: counter}
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 40 # above preStop and the longest stop
+      terminationGracePeriodSeconds: 40 # above the longest stop
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -88,9 +88,6 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          lifecycle:
-            preStop: # without -linger, SIGTERM closes the port, so wait until the Service has dropped this pod
-              sleep: {seconds: 5}
           startupProbe: # ten minutes to find the other pods, or to read the state
             httpGet: {path: /livez, port: health}
             periodSeconds: 1

@@ -110,7 +110,7 @@ spec:
         runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 40
+      terminationGracePeriodSeconds: 60
       affinity: # not a second spread constraint: the scheduler ignores both on nodes without a zone
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:

@@ -22,7 +22,7 @@ const (
 	counterImage = "registry.example.com/counter:1"
 
 	// endpointsAge is how late the client may notice that a pod is no longer ready, as a load balancer
-	// does. The preStop of the manifest is longer.
+	// does. The program's linger is longer.
 	endpointsAge = 2 * time.Second
 	// requestPause is the time between two requests.
 	requestPause = 50 * time.Millisecond

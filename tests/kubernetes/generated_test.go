@@ -31,7 +31,6 @@ clusterName: kith
 observers:
   image: registry.example.com/fleet:1
   replicas: 10
-  terminationGracePeriodSeconds: 40
   command: [fleet, -join, $(KITH_JOIN), -health, ":2034"]
 `,
 		header: `# Three agents as voters, and this program as observers; see docs/kubernetes.md. Create the key and
