@@ -25,6 +25,16 @@ func startHAProxy(t *testing.T, local *strings.Replacer, more string) (*log, str
 	return start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", file), "https://" + addr
 }
 
+// startTCPProxy runs the servers and checks of the manual's haproxy in TCP mode, and returns its URL.
+func startTCPProxy(t *testing.T, local *strings.Replacer) string {
+	dir, addr := t.TempDir(), ports.Addr(t)
+	config := substitute(t, local.Replace(firstBlock(t, balancersPage, "haproxy", "")), `bind :443.*`, "bind "+addr)
+	config = substitute(t, config, `mode http`, "mode tcp")
+	config = substitute(t, config, `option forwardfor`, "")
+	start(t, dir, nil, need.Program(t, "haproxy", "haproxy"), "-db", "-n", "200", "-f", save(t, dir, "haproxy.cfg", config))
+	return "http://" + addr
+}
+
 // startNginx runs the configuration of the manual, and returns its URL.
 func startNginx(t *testing.T, local *strings.Replacer) string {
 	dir, addr := t.TempDir(), ports.Addr(t)

@@ -21,21 +21,18 @@ import (
 var jobs = []struct {
 	name     string
 	interval time.Duration
-	complete bool // each fire time has a call
 }{
-	{"brief", 5 * time.Second, true},
-	{"long", 20 * time.Second, true},
-	// A replica that stops keeps the schedule until its calls have finished. Of the fire times that
-	// pass meanwhile, only the latest is caught up.
-	{"overlapping", 5 * time.Second, false},
+	{"brief", 5 * time.Second},
+	{"long", 20 * time.Second},
+	{"overlapping", 5 * time.Second},
 }
 
 // withOwnEtc is a script that runs its arguments with the working directory's peers.json in /etc.
 const withOwnEtc = `mount -t tmpfs tmpfs /etc; cp peers.json /etc; mkdir -p home; cd home; PEERS_PATH=/etc/peers.json exec "$@"`
 
-// TestRollingDeploys restarts each replica twice behind the manual's haproxy. They run the deploy
-// guide's program from /etc/peers.json, with a leader, shards, schedules and an HTTP server. Each
-// request and each scheduled call must finish, once.
+// TestRollingDeploys restarts each replica twice behind the manual's haproxy, in HTTP mode and in TCP
+// mode. They run the deploy guide's program from /etc/peers.json, with a leader, shards, schedules and
+// an HTTP server. Each request, each piece of work on a socket and each scheduled call must finish, once.
 func TestRollingDeploys(t *testing.T) {
 	long.Costly(t)
 	if out, err := exec.Command("unshare", "--mount", "true").CombinedOutput(); err != nil {
@@ -44,11 +41,13 @@ func TestRollingDeploys(t *testing.T) {
 
 	shop := shopProgram(t)
 	shop.main = substitute(t, shop.main, `addRoutes\(router\)`, "if err := addWork(ctx, r, router); err != nil { return err }")
+	shop.main = substitute(t, shop.main, `Handler: front`, "Handler: withSockets(r, front)")
 	shop.others["work.go"] = readFile(t, "testdata/work.go.txt")
 	executable := shop.confined().build(t)
 
 	machines, local := threeMachines(t)
-	_, site := startHAProxy(t, strings.NewReplacer(local...), "")
+	_, httpSite := startHAProxy(t, strings.NewReplacer(local...), "")
+	tcpSite := startTCPProxy(t, strings.NewReplacer(local...))
 	var replicas []*log // also those that have ended; the last three run
 	start := func(m sandbox) {
 		replica := m.start(t, "unshare", "--mount", "sh", "-ec", withOwnEtc, "sh", executable)
@@ -63,8 +62,13 @@ func TestRollingDeploys(t *testing.T) {
 	defer clients.Wait()
 	counting, stopCounting := context.WithCancel(t.Context())
 	defer stopCounting()
-	for key := range 8 {
-		clients.Go(func() { count(counting, t, fmt.Sprint(site, "/count/", key)) })
+	for mode, site := range map[string]string{"http": httpSite, "tcp": tcpSite} {
+		for key := range 8 {
+			clients.Go(func() { count(counting, t, fmt.Sprint(site, "/count/", mode, key)) })
+		}
+		for range len(machines) {
+			clients.Go(func() { workOnSockets(counting, t, site+"/work") })
+		}
 	}
 
 	began := time.Now()
@@ -93,7 +97,7 @@ func TestRollingDeploys(t *testing.T) {
 		calls := 0
 		for at := began.Truncate(job.interval).Add(job.interval); at.Before(last); at = at.Add(job.interval) {
 			begun, finished := printed("began", at), printed("finished", at)
-			if begun != finished || begun > 1 || begun == 0 && job.complete {
+			if begun != 1 || finished != 1 {
 				t.Errorf("the call of %s at %s has begun %d times, and finished %d times", job.name, at, begun, finished)
 			}
 			calls += finished
@@ -104,9 +108,12 @@ func TestRollingDeploys(t *testing.T) {
 
 // count posts to a URL until ctx ends. The replies must be 1, 2, 3 and so on.
 func count(ctx context.Context, t *testing.T, url string) {
+	client := newBrowser(true) // with a connection of its own
+	defer client.CloseIdleConnections()
+
 	n := 0
 	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
-		reply, err := browser.Post(url, "", nil)
+		reply, err := client.Post(url, "", nil)
 		if err != nil {
 			t.Error(err)
 			return
@@ -120,6 +127,33 @@ func count(ctx context.Context, t *testing.T, url string) {
 		}
 	}
 	t.Logf("%s has answered %d requests", url, n)
+}
+
+// workOnSockets keeps a socket open until ctx ends, and opens another when its replica closes it.
+// Each piece of work that begins on a socket must be saved.
+func workOnSockets(ctx context.Context, t *testing.T, url string) {
+	for ctx.Err() == nil {
+		req, err := http.NewRequest(http.MethodGet, url, nil)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"work"}}
+		reply, err := oldBrowser.Transport.RoundTrip(req)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+
+		keepOpen := context.AfterFunc(ctx, func() { reply.Body.Close() })
+		report, _ := io.ReadAll(reply.Body)
+		reply.Body.Close()
+		unsaved := strings.ReplaceAll(string(report), "began saved ", "")
+		if keepOpen() && (reply.StatusCode != http.StatusSwitchingProtocols || unsaved != "") {
+			t.Errorf("a socket of %s has ended after %s and %q", url, reply.Status, unsaved)
+			return
+		}
+	}
 }
 
 // TestStartInOrder starts each replica when the previous one passes /readyz?bootstrap=ok, as a
