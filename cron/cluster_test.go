@@ -450,6 +450,10 @@ func TestTimeLimit(t *testing.T) {
 }
 
 func TestAddErrors(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{Logger: slog.New(slog.DiscardHandler)}, testAddErrors)
+}
+
+func testAddErrors(t *testing.T, c *kithtest.Cluster) {
 	for _, tt := range []struct {
 		schedule, function string
 		args               any
@@ -465,7 +469,7 @@ func TestAddErrors(t *testing.T) {
 		{"* * * * *", "f", nil, cron.TimeLimit(0), "time limit of 0s"},
 		{"* * * * *", "f", nil, cron.CatchUp(-1), "within -1ns"},
 	} {
-		if _, err := cron.Add(t.Context(), nil, tt.schedule, tt.function, tt.args, tt.option); err == nil || !strings.Contains(err.Error(), tt.words) {
+		if _, err := cron.Add(t.Context(), c.Node("alpha"), tt.schedule, tt.function, tt.args, tt.option); err == nil || !strings.Contains(err.Error(), tt.words) {
 			t.Errorf("%q %q: the error is %v, want %q", tt.schedule, tt.function, err, tt.words)
 		}
 	}
