@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,11 +12,12 @@ import (
 
 // ErrUnknownProxy means that a request has passed a proxy whose visitors [ByAddress] cannot tell
 // apart. The error that wraps it has the call to write.
-var ErrUnknownProxy = errors.New("ratelimit: unknown proxy: pass the proxy's network to ratelimit.ByAddress, " +
-	"and have the proxy append its sender to X-Forwarded-For; without a proxy, use ratelimit.ByPeer")
+var ErrUnknownProxy = errors.New("ratelimit: unknown proxy: have the proxy append its sender to X-Forwarded-For, " +
+	"and pass its network to ratelimit.ByAddress; without such a proxy, use ratelimit.ByPeer")
 
-// The reserved client of an unknown proxy has the proxy's address between these marks.
-const proxyMark, proxyMarkEnd = "<unknown proxy ", ">"
+// proxyMark is on both sides of the proxy's address in a reserved client. It is random, so that no
+// visitor's text can pose as one, and make the log recommend an address.
+var proxyMark = "<unknown proxy " + rand.Text() + ">"
 
 // sharedSpace is the range of RFC 6598. Some clouds and VPNs use it as a private network.
 const sharedSpace = "100.64.0.0/10"
@@ -30,7 +32,7 @@ func unknownProxy(r *http.Request) (client string, ok bool) {
 		return "", false
 	}
 	if isFromSocket(r) {
-		return proxyMark + "127.0.0.1" + proxyMarkEnd, true
+		return proxyMark + "127.0.0.1" + proxyMark, true
 	}
 
 	// A RemoteAddr without a port is not the peer: middleware has copied it from a header.
@@ -39,7 +41,7 @@ func unknownProxy(r *http.Request) (client string, ok bool) {
 	if !isPrivate(peer) || isVisitor(r, peer) {
 		return "", false
 	}
-	return proxyMark + peer.String() + proxyMarkEnd, true
+	return proxyMark + peer.String() + proxyMark, true
 }
 
 func isPrivate(addr netip.Addr) bool {
@@ -51,10 +53,10 @@ func isPrivate(addr netip.Addr) bool {
 // header into RemoteAddr. Loopback must come first: with two proxies on this machine, it follows
 // every visitor.
 func isVisitor(r *http.Request, peer netip.Addr) bool {
-	isSeparator := func(c rune) bool { return strings.ContainsRune(",;=\" \t", c) }
+	isSeparator := func(c rune) bool { return strings.ContainsRune(",; \t", c) }
 	for _, name := range visitorHeaders {
 		for word := range strings.FieldsFuncSeq(strings.Join(r.Header[name], ","), isSeparator) {
-			addr := parseAddr(word)
+			addr := parseAddr(strings.Trim(strings.TrimPrefix(strings.ToLower(word), "for="), `"`))
 			if addr == peer {
 				return true
 			}
@@ -73,11 +75,8 @@ func checkClient(client string) error {
 		return nil
 	}
 
-	text, _, _ := strings.Cut(rest, proxyMarkEnd)
+	text, _, _ := strings.Cut(rest, proxyMark)
 	proxy := parseAddr(text)
-	if !isPrivate(proxy) {
-		return nil
-	}
 	return fmt.Errorf("%w; for this proxy alone, write ratelimit.ByAddress(netip.MustParsePrefix(%q))",
 		ErrUnknownProxy, netip.PrefixFrom(proxy, proxy.BitLen()))
 }

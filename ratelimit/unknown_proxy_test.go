@@ -38,6 +38,7 @@ func TestUnknownProxy(t *testing.T) {
 			"another network": {byAddress("10.0.1.0/24"), "10.0.2.7:80", forwarded, "10.0.2.7/32"},
 			"another header":  {byAddress("10.0.2.0/24"), "10.0.2.7:80", "X-Real-IP: " + visitor, "10.0.2.7/32"},
 			"standard header": {byAddress(), "10.0.2.7:80", "Forwarded: for=" + visitor, "10.0.2.7/32"},
+			"names itself":    {byAddress(), "10.0.2.7:80", "Forwarded: for=" + visitor + ";by=10.0.2.7", "10.0.2.7/32"},
 			"invalid entry":   {byAddress(), "10.0.2.7:80", "X-Forwarded-For: unknown", "10.0.2.7/32"},
 			"two local tiers": {byAddress(), "127.0.0.1:80", forwarded + ", 127.0.0.1", "127.0.0.1/32"},
 			"mapped":          {byAddress(), "[::ffff:192.168.0.1]:80", forwarded, "192.168.0.1/32"},
@@ -96,7 +97,9 @@ func TestUnknownProxy(t *testing.T) {
 func TestAllowRefusesUnknownProxy(t *testing.T) {
 	inVirtualTime(t, func(s *site) {
 		r := &http.Request{RemoteAddr: "10.0.2.7:80", Header: http.Header{"X-Forwarded-For": {"198.51.100.1"}}}
-		s.fails(s.limiter("alpha", ratelimit.Limit{Calls: 1, Per: time.Hour}), byAddress()(r), ratelimit.ErrUnknownProxy)
+		l := s.limiter("alpha", ratelimit.Limit{Calls: 1, Per: time.Hour})
+		s.fails(l, byAddress()(r), ratelimit.ErrUnknownProxy)
+		s.allows(l, "<unknown proxy >10.9.9.9<unknown proxy >", 0) // the name of a visitor
 	})
 }
 

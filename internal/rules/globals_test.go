@@ -19,6 +19,7 @@ var testHooks = []string{
 	"peers/dump.go: renameFile", "peers/dump.go: fsync",
 	"internal/mutation/on.go: active",               // in builds with deliberate bugs only
 	"internal/api/journal/recording.go: recordings", // empty unless a cluster of kithtest runs
+	"ratelimit/unknown_proxy.go: proxyMark",         // random, and never changed
 	"httpapi/openapi.go: openAPI",                   // embedded
 }
 
