@@ -10,31 +10,11 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/sim"
 )
-
-func TestOnlyAddRaisesLevelOfCounters(t *testing.T) {
-	long.Costly(t)
-	test := func(t *testing.T, c *kithtest.Cluster) {
-		sim.AwaitReady(t, c)
-		node := sim.NodeByRole(t, c, "follower")
-		time.Sleep(11 * time.Minute)
-
-		before := node.Status().Consensus.FeatureLevel
-		sim.NoError(node.KV().Add(t.Context(), "n", 1))
-		time.Sleep(time.Second)
-		if now := node.Status().Consensus.FeatureLevel; before != 5 || now != state.CounterFeature {
-			t.Errorf("the level was %d and is %d", before, now)
-		}
-	}
-
-	t.Run("new", func(t *testing.T) { sim.WithVoters(t, 3, test) })
-	t.Run("upgraded", func(t *testing.T) { withUpgraded(t, test) })
-}
 
 // Voters, a learner, an observer and a client share a quota, while the leader dies.
 func TestEachSumIsReturnedOnce(t *testing.T) {

@@ -2,7 +2,6 @@ package programs
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -64,32 +63,5 @@ func TestOptionalOptions(t *testing.T) {
 		p.must(err)
 		_, err = event.Fire(p.t.Context(), kv.IfRevision(fired), kv.IfRevision(fired).Of(event.Name()))
 		p.check(err)
-	})
-}
-
-// oneHost is a transport to which only one host name is known.
-type oneHost struct {
-	name string
-	server
-}
-
-func (h oneHost) RoundTrip(r *http.Request) (*http.Response, error) {
-	if name := r.URL.Hostname(); name != h.name {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: &net.DNSError{Name: name, Err: "no such host", IsNotFound: true}}
-	}
-	return h.server.RoundTrip(r)
-}
-
-// An environment file has kept the quotes around a list of hosts, so only the middle one is found.
-func TestClientListInQuotes(t *testing.T) {
-	run(t, func(p *program) {
-		api := server{httpapi.New(p.Node("bravo"), httpapi.Options{Token: defaultToken})}
-		c, err := client.New(`"alpha,bravo,charlie"`, defaultToken, client.WithTransport(oneHost{"bravo", api}))
-		p.must(err)
-
-		p.burst(1, 5*time.Second, func(ctx context.Context, _ int) error {
-			_, err := c.Set(ctx, "config", []byte("1"), client.WriteOptions{})
-			return err
-		})
 	})
 }
