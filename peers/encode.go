@@ -56,14 +56,21 @@ func marshal(v any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// encodeFile returns the list as it is written to a file.
+// indent is one level of indentation in a file.
+const indent = "  "
+
+// encodeFile returns the list as it is written to a file. A bare array stays one while it has no metadata.
 func (p *Peers) encodeFile() ([]byte, error) {
-	text, err := marshal(p)
+	var content any = p
+	if p.bare && len(p.Info) == 0 {
+		content = append([]*Peer{}, p.Peers...)
+	}
+	text, err := marshal(content)
 	if err != nil {
 		return nil, fmt.Errorf("peers: cannot write the list: %w", err)
 	}
 	var b bytes.Buffer
-	err = json.Indent(&b, text, "", "  ")
+	err = json.Indent(&b, text, "", indent)
 	b.WriteByte('\n')
 	return b.Bytes(), err
 }

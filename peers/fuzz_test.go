@@ -85,7 +85,10 @@ func FuzzPositions(f *testing.F) {
 			}
 			return
 		}
-		origins := []*origin{list.origin}
+		var origins []*origin
+		if !list.bare {
+			origins = append(origins, list.origin)
+		}
 		for _, p := range list.Peers {
 			origins = append(origins, p.origin)
 		}

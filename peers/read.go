@@ -10,12 +10,12 @@ import (
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
-// MaxFileSize is the largest peers file that is read, and the largest list that is accepted from a server, in bytes:
-// 16 MiB, room for some 50,000 peers. No list may have more than 100,000.
-const MaxFileSize = 16 << 20
+// MaxFileSize, 4 MiB, is the size limit of a list in bytes: as it is read from a file or a server, and
+// as [Peers.Dump] writes it. A cluster can store every list of that size.
+const MaxFileSize = 4 << 20
 
 // ErrTooLarge is matched by the error for a file or an answer of more than [MaxFileSize] bytes.
-var ErrTooLarge = errors.New("larger than 16 MiB, the limit for a list of peers")
+var ErrTooLarge = errors.New("larger than 4 MiB, the limit for a list of peers")
 
 func readFile(path string) ([]byte, error) {
 	file, err := textfile.Open(path)

@@ -103,11 +103,11 @@ func TestSyncBadServers(t *testing.T) {
 		{"a page", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "<html>log in</html>") },
 			"the answer (text/html; charset=utf-8) is not a list of peers"},
 		{"10 GB", func(w http.ResponseWriter, r *http.Request) { io.CopyN(w, spaces{}, 10<<30) },
-			"larger than 16 MiB"},
+			"larger than 4 MiB"},
 		{"10 GB in gzip", func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Encoding", "gzip")
 			w.Write(bomb)
-		}, "larger than 16 MiB"},
+		}, "larger than 4 MiB"},
 		{"hangs up", func(w http.ResponseWriter, r *http.Request) { panic(http.ErrAbortHandler) }, "EOF"},
 		{"redirects endlessly", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/again", http.StatusFound) },
 			"more than 10 redirects"},

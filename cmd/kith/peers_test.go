@@ -96,7 +96,7 @@ func TestPeersShow(t *testing.T) {
 	}
 	cliWith(t, threePeers, nil, "peers", "show", "-", "-json").want(t, exitOK, `"rack": 7`, `"colour": "blue"`)
 	cliWith(t, "{", nil, "peers", "show", "-").want(t, exitInvalid, "standard input:1:")
-	cliWith(t, strings.Repeat(" ", peers.MaxFileSize+1), nil, "peers", "show", "-").want(t, exitFailed, "16 MiB")
+	cliWith(t, strings.Repeat(" ", peers.MaxFileSize+1), nil, "peers", "show", "-").want(t, exitFailed, "4 MiB")
 	cli(t, "peers", "show", "nowhere.json").want(t, exitFailed, "nowhere.json")
 	cli(t, "peers", "show", filepath.Dir(path)).want(t, exitFailed, "is a directory")
 	cliWith(t, `{"replicas":[]}`, nil, "peers", "show", "-").want(t, exitOK, "the list is empty")
