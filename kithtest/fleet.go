@@ -34,7 +34,7 @@ func (c *Cluster) Add(name string) *kith.Node {
 		p.Port, p.ControlPort = c.reservePorts()
 	}
 	list.Peers = append(list.Peers, p)
-	c.SetPeers(list)
+	c.setOwnLists(list)
 	return c.Restart(name)
 }
 
@@ -72,7 +72,7 @@ func (c *Cluster) Retire(name string) {
 	}
 
 	if list := c.Peers(); list.Remove(name) == nil {
-		c.SetPeers(list)
+		c.setOwnLists(list)
 	}
 }
 

@@ -46,6 +46,9 @@ func removeBravo(ctx context.Context, c *cluster) (string, error) {
 	if err := c.writePeers(); err != nil {
 		return "", err
 	}
+	if _, err := c.running["alpha"].api.RemovePeer(ctx, "bravo"); err != nil { // the files alone take 90 s
+		return "", err
+	}
 	defer c.running["bravo"].kill()
 	delete(c.running, "bravo")
 	now, err := c.awaitVoters(ctx, "bravo is removed", func(ids map[string]uint64) bool { return len(ids) == 3 && ids["bravo"] == 0 })

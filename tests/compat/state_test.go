@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -169,6 +170,7 @@ func absolute(t *testing.T, path string) string {
 func (s *shell) checkState(node string, want expected) {
 	s.t.Helper()
 	keys := decode[[]entry](s.t, s.await("ls", "--long", "--json", "--api", s.api(node)))
+	keys = slices.DeleteFunc(keys, func(e entry) bool { return strings.HasPrefix(e.Key, "kith/peers/") }) // the leader's count
 	if len(keys) != len(want.Keys) {
 		s.t.Fatalf("%s has the keys %+v, want %+v", node, keys, want.Keys)
 	}

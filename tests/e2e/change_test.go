@@ -16,7 +16,7 @@ import (
 	"github.com/kith-go/kith/tests/check"
 )
 
-// TestGrowAndShrink edits the peers file of one node: the cluster grows from one node to three and five, and shrinks to other three, while
+// TestGrowAndShrink grows a cluster from one node to three and five by its files, and shrinks it to other three by commands, while
 // clients of all nodes write. No write fails that another node can serve, and none is lost.
 func TestGrowAndShrink(t *testing.T) {
 	c := newCluster(t, "alpha", "bravo", "charlie", "delta", "echo")
@@ -39,7 +39,11 @@ func TestGrowAndShrink(t *testing.T) {
 		written()
 	}
 	stay, leave := []string{"alpha", "delta", "echo"}, []string{"bravo", "charlie"}
-	c.editPeers("alpha", stay...)
+	for _, name := range leave {
+		if _, _, err := c.Node("alpha").ask(t.Context(), request{Remove: name}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
 	c.awaitVoters(stay...)
 	written()
 	for _, name := range leave {
@@ -54,7 +58,7 @@ func TestGrowAndShrink(t *testing.T) {
 	w.succeed(t)
 	c.Kill(leave...)
 	c.Names = stay
-	c.Verify("go test -run TestGrowAndShrink ./tests/e2e", "k")
+	c.Verify("go test -run TestGrowAndShrink ./tests/e2e", "key")
 }
 
 // editPeers gives a node a peers file of its own, with the named peers, or edits it.

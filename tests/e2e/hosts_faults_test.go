@@ -128,7 +128,7 @@ func (c *hosts) loseDisk(name string) string {
 	return c.impair(name)
 }
 
-// remove removes a peer from the list until endFaults. Its node runs on, and returns as a new member.
+// remove drops a peer from all files until endFaults. Its node runs on, and may lose its vote.
 func (c *hosts) remove(name string) string {
 	reduced := c.list.Clone()
 	if err := reduced.Remove(name); err != nil {

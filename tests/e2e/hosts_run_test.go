@@ -82,7 +82,7 @@ func (r *run) run() {
 	defer stop()
 	var watchers sync.WaitGroup
 	for _, name := range r.Names {
-		watchers.Go(func() { r.Watch(name, "k", "k-end") })
+		watchers.Go(func() { r.Watch(name, "key", "key-end") })
 	}
 	r.use(ctx)
 	r.report(r.recovered("start", ""), "")
@@ -104,11 +104,11 @@ func (r *run) run() {
 	r.Ready()
 	r.WaitQueuesEmpty()
 	// After this write, watchers and replicas have seen everything.
-	if end := r.Recorder.Do(r.T.Context(), 100, r.Client(r.Names[0]), check.Op{Kind: check.Set, Key: "k-end", Value: "end"}); end.Outcome != outcome.Done {
+	if end := r.Recorder.Do(r.T.Context(), 100, r.Client(r.Names[0]), check.Op{Kind: check.Set, Key: "key-end", Value: "end"}); end.Outcome != outcome.Done {
 		r.T.Fatal(end.Err)
 	}
 	watchers.Wait()
-	r.Verify(fmt.Sprintf("make hosts MINUTES=%.1f SEED=%d", hostsFor.Minutes(), r.seed), "k", "guarded/")
+	r.Verify(fmt.Sprintf("make hosts MINUTES=%.1f SEED=%d", hostsFor.Minutes(), r.seed), "key", "guarded/")
 }
 
 // chosen returns the faults that the flag names.
@@ -126,7 +126,7 @@ func (r *run) use(ctx context.Context) {
 	r.clients.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ { // new keys, since the search for an order grows with time
 			w := check.Workload{
-				Seed: r.seed, Clients: 2 * len(r.Names), Keys: 5, Prefix: fmt.Sprintf("k%d-", i), Mix: check.SingleKey(),
+				Seed: r.seed, Clients: 2 * len(r.Names), Keys: 5, Prefix: fmt.Sprintf("key%d-", i), Mix: check.SingleKey(),
 				Think: 50 * time.Millisecond, Timeout: 3 * time.Second,
 			}
 			if i%4 == 3 {

@@ -112,7 +112,7 @@ func (c *cluster) startWriters(round int, dial func(i int) check.Client) *writer
 	ctx, stop := context.WithCancel(c.T.Context())
 	w := &writers{stop: stop}
 	workload := check.Workload{
-		Seed: uint64(round), Clients: 6, Keys: 50, Prefix: fmt.Sprintf("k%d-", round),
+		Seed: uint64(round), Clients: 6, Keys: 50, Prefix: fmt.Sprintf("key%d-", round),
 		Mix: check.Mix{Set: 8, CompareAndSet: 1, Delete: 1}, Think: time.Millisecond, Timeout: patience,
 	}
 	w.clients.Go(func() {

@@ -46,6 +46,7 @@ type request struct {
 	Slots   *Queue        `json:",omitempty"` // returns the slots of the queue
 	Backup  string        `json:",omitempty"` // writes a backup to the file
 	Lead    bool          `json:",omitempty"` // makes the node the leader
+	Remove  string        `json:",omitempty"` // removes the peer with Node.EditPeers
 	Leave   bool          `json:",omitempty"` // calls Node.Leave
 }
 

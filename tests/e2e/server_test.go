@@ -16,6 +16,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/check"
 )
 
@@ -159,6 +160,8 @@ func (s *server) do(ctx context.Context, q request, r *response) (err error) {
 		return s.backup(ctx, q.Backup)
 	case q.Lead:
 		return s.node.TransferLeader(ctx, s.node.Name())
+	case q.Remove != "":
+		return s.node.EditPeers(ctx, func(list *peers.Peers) error { return list.Remove(q.Remove) })
 	case q.Leave:
 		return s.node.Leave(ctx)
 	}

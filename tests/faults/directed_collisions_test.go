@@ -25,11 +25,7 @@ func TestSoleVoterEndsItsSilence(t *testing.T) {
 		sim.SlowSyncs(c, []string{leader.Name()}, 450*time.Millisecond)
 		list := c.Peers().Clone()
 		list.Peers = slices.DeleteFunc(list.Peers, func(p *peers.Peer) bool { return p.Name != leader.Name() })
-		for _, n := range c.Nodes() {
-			if err := n.SetPeers(t.Context(), list); err != nil {
-				t.Fatal(err)
-			}
-		}
+		sim.Must(t, sim.EditTo(t.Context(), leader, list))
 
 		c.Await("the joint change", func() bool { return len(sim.VoterNames(leader)) == 1 })
 		time.Sleep(100 * time.Millisecond) // the others acknowledge its end

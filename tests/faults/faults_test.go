@@ -106,7 +106,7 @@ func randomFaults(t *testing.T, seed uint64) {
 }
 
 // keyPrefix begins the keys of the clients. It must not match those below "kith/", which the nodes
-// write themselves, as when the removal of a voter waits.
+// write themselves, as after a change of the peers list.
 const keyPrefix = "key"
 
 // readAllKeys reads all keys on all nodes, after a last write that their watchers wait for.

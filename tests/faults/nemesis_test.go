@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/sim"
 )
 
@@ -194,8 +195,7 @@ func (m *nemesis) loseDisk(name string) {
 	}
 }
 
-// removePeer removes a node from the peers list of another one for a while, and so from the cluster. The other one must be a member: a node
-// with an empty disk would form a cluster of its own with a list for which it is the only voter.
+// removePeer removes a node from the cluster for a while, by a command on another member.
 func (m *nemesis) removePeer(name string) {
 	i := slices.IndexFunc(m.c.Nodes(), func(n *kith.Node) bool {
 		return n.Name() != name && slices.Contains([]string{"leader", "follower"}, n.Status().Consensus.State)
@@ -205,10 +205,21 @@ func (m *nemesis) removePeer(name string) {
 	}
 	list := m.c.Peers()
 	list.Remove(name)
-	on := m.c.Nodes()[i]
-	if on.SetPeers(context.Background(), list) == nil {
-		m.afterWhile(func() { on.SetPeers(context.Background(), m.c.Peers()) })
+	edit := func(on *kith.Node, list *peers.Peers) bool {
+		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+		defer cancel()
+		return sim.EditTo(ctx, on, list) == nil
 	}
+
+	edit(m.c.Nodes()[i], list) // it may take effect in spite of an error
+	m.afterWhile(func() {
+		for range 100 {
+			if slices.ContainsFunc(m.c.Nodes(), func(n *kith.Node) bool { return n.Name() != name && edit(n, m.c.Peers()) }) {
+				return
+			}
+			time.Sleep(time.Second)
+		}
+	})
 }
 
 // afterWhile sleeps for a random time, then calls undo.

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/sim"
 )
@@ -54,10 +53,10 @@ var operationCalls = []call{
 		defer voter.SetPeers(c.patient, c.cluster.Peers())
 
 		err := c.hideCause(voter.SetPeers(c.ctx(), list))
-		if c.finish(); err == nil {
-			wait.Until(c.t, "the cluster has agreed", func() bool { return c.isListed(c.id) })
+		if own, _, _ := voter.PeersLists(); own.Diff(list).Empty() != (err == nil) {
+			c.t.Errorf("the node's own list does not fit the result %v", err)
 		}
-		return c.listed(err)
+		return err
 	}},
 	{"client.SetPeer", func(c *caller) error { return c.listed(errOf(c.client.SetPeer(c.ctx(), c.id, c.spare()))) }},
 	{"client.RemovePeer", func(c *caller) error {

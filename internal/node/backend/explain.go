@@ -74,7 +74,7 @@ func (e PeerSources) explain(name string, pid uint32) client.PeerExplanation {
 	}
 
 	if e.Agreed != nil {
-		p.compareLists(file, agreed, wanted, e.File != nil)
+		p.compareLists(file, agreed)
 	}
 	if seen || !e.isConnected(name) { // otherwise it runs, and gossip is about to meet it
 		p.compareGossip(wanted, member, seen, health.LacksQuorum(e.Consensus))
@@ -88,23 +88,16 @@ func (e PeerSources) isConnected(name string) bool {
 	return slices.ContainsFunc(e.Consensus.Members, func(m kithtype.ConsensusMember) bool { return m.Name == name && m.Connected })
 }
 
-// compareLists describes how this node's file differs from the agreed list. wanted has the edits
-// that are on their way.
-func (p *comparison) compareLists(file, agreed, wanted *peers.Peer, hasFile bool) {
-	same := func(a, b *peers.Peer) bool {
-		return (&peers.Peers{Peers: []*peers.Peer{a}}).Diff(&peers.Peers{Peers: []*peers.Peer{b}}).Empty()
-	}
-
+// compareLists describes how this node's file differs from the agreed list.
+func (p *comparison) compareLists(file, agreed *peers.Peer) {
 	switch {
-	case !hasFile || same(file, agreed) || file == nil && same(agreed, wanted): // peers that have joined need not be in every file
-	case same(file, wanted):
-		p.differs("its entry was edited here, and the cluster has not agreed yet: that needs a majority of the voters")
+	case file == nil: // peers that have joined need not be in every file
 	case agreed == nil:
-		p.differs("it was removed from the cluster, and its entry in this node's peers file has no effect: remove it there, "+
-			"or run `kith peers remove %[1]s` and `kith peers add %[1]s` to add it to the cluster again", p.Name)
-	default:
-		p.differs("the cluster has it at %s with PID %d, this node's peers file at %s with PID %d, which has no effect: correct the file",
-			agreed.ControlEndpoint(), agreed.PID, file.ControlEndpoint(), file.PID)
+		p.differs("this node's own list has it, and the cluster's does not: remove it there, give that list to the other machines, "+
+			"or run `kith peers add %s`", p.Name)
+	case file.PID != agreed.PID || file.Port != agreed.Port || file.ControlEndpoint() != agreed.ControlEndpoint():
+		p.differs("the cluster has it at %s with PID %d, this node's own list at %s with PID %d: "+
+			"correct that list, or give it to the other machines", agreed.ControlEndpoint(), agreed.PID, file.ControlEndpoint(), file.PID)
 	}
 }
 

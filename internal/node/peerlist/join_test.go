@@ -111,7 +111,7 @@ func TestJoinWithAdvertiseAndRename(t *testing.T) {
 // A full list refuses new nodes, and still takes those that it has.
 func TestJoinLimit(t *testing.T) {
 	list := new(peers.Peers)
-	for i := range MaxPeers - 1 {
+	for i := range peers.MaxPeers - 1 {
 		list.Peers = append(list.Peers, &peers.Peer{PID: uint32(i + 1), Name: fmt.Sprint("n", i), IPAddr: "10.0.0.1", Port: uint16(2000 + 3*i)})
 	}
 	via, from := list.Peers[0], netip.MustParseAddr("10.0.0.2")

@@ -49,8 +49,8 @@ func (n *Node) admit(ctx context.Context, name string, pid uint32, directory str
 	return 0, fmt.Errorf("the cluster does not admit %s: %v %s", name, result.GetCode(), result.GetDetail())
 }
 
-// Refuse returns why a handshake is refused: the caller's release is too old for the cluster (S9), or it
-// is a member that has left the cluster, and may not know that. Nil accepts it.
+// Refuse returns why a handshake is refused: the caller's release is too old for the cluster (S9), it
+// counts the lists of another cluster, or it is a member that has left the cluster, and may not know that. Nil accepts it.
 func (n *Node) Refuse(hello link.Hello) *link.Refusal {
 	replica := n.current()
 	if replica == nil || hello.Purpose == link.Probe {
@@ -63,6 +63,9 @@ func (n *Node) Refuse(hello link.Hello) *link.Refusal {
 			return &link.Refusal{Code: link.CodeOtherCluster, Text: err.Error()}
 		}
 		return &link.Refusal{Code: link.CodeTooOld, Text: err.Error()}
+	}
+	if hello.Purpose == link.Opinion && hello.ClusterID != "" && hello.ClusterID != n.ClusterID() { // it has dialled a reused address
+		return &link.Refusal{Code: link.CodeOtherCluster, Text: n.cfg.Name + " belongs to another cluster"}
 	}
 	if (hello.Purpose == link.Raft || hello.Purpose == link.Snapshot) && replica.IsRemoved(hello.RaftID) {
 		return &link.Refusal{Code: link.CodeRemoved, Text: fmt.Sprintf("member %d was removed from the cluster", hello.RaftID)}

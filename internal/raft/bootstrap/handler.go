@@ -116,7 +116,7 @@ func (b *Bootstrapper) handleAdmit(ctx context.Context, cluster *Record, m messa
 	id, err := b.cfg.Admit(ctx, m.From.Name, peer.PID, m.From.Directory)
 	switch {
 	case errors.Is(err, ErrNotMember):
-		return notListed, fmt.Sprintf("the cluster's peers list does not have %s: add it to the peers file of any member, "+
+		return notListed, fmt.Sprintf("the cluster's peers list does not have %s: add it to the peers files of the voters, "+
 			"or run `kith peers add`; with $PEERS_SYNC_URL, add it on that server", m.From.Name)
 	case err != nil:
 		return later, err.Error()

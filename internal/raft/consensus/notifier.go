@@ -5,8 +5,8 @@ import "github.com/kith-go/kith/internal/raft/consensus/notify"
 // Notifier reports changes of the state to subscribers. It outlives replicas.
 type Notifier = notify.Notifier
 
-// ClusterKey is the name under which the notifier reports changes of the members, the limits and
-// the agreed peers list.
+// ClusterKey is the name under which the notifier reports changes of the members, the leader, the
+// limits and the agreed peers list.
 const ClusterKey = "\x00cluster"
 
 // ObserversKey is the name under which it reports that observers were added or removed.

@@ -258,6 +258,9 @@ func (d *Directory) StartCluster(now time.Time) (former string, err error) {
 // create writes the new content to dir. After an error intentFile stays.
 func (d *Directory) create(dir string, now time.Time) error {
 	id := bootstrap.NewCluster(d.Name, d.pid, now)
+	if d.restored {
+		d.State.ForgetListCount()
+	}
 	if err := d.State.StartCluster(id.Record.InitialState(), uint64(now.UnixMicro())); err != nil {
 		return err
 	}
@@ -312,8 +315,8 @@ func discardStaged(path string) error {
 	return os.RemoveAll(filepath.Join(path, intentFile))
 }
 
-// savePeers records the agreed peers list as the content of the peers file that the node has read last, unless it continues with its own
-// state and has one. So the node's present file counts as an edit, for example with the addresses of new machines (S18).
+// savePeers records the agreed peers list as the one that the node has read last, unless it continues with its own state
+// and has one. The node finds its state by that list, and starts with it if it has no other.
 func (d *Directory) savePeers(dir string) error {
 	c := d.State.Cluster()
 	if c.GetPeersRevision() == 0 || !d.restored && exists(filepath.Join(d.Path, statedir.PeersBaseFile)) {

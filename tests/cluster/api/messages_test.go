@@ -237,13 +237,14 @@ func TestMessagesAcrossFaults(t *testing.T) {
 		// charlie is removed from the list and added again.
 		without := c.Peers()
 		without.Peers = without.Peers[:2]
-		if err := alpha.SetPeers(t.Context(), without); err != nil {
+		if err := sim.EditTo(t.Context(), alpha, without); err != nil {
 			t.Fatal(err)
 		}
+		c.Await("alpha to use the list", func() bool { return len(alpha.Peers().Peers) == 2 })
 		if _, err := alpha.Request(sim.WithTimeout(t, time.Minute), "charlie", "whoami", nil); !errors.Is(err, transport.ErrNoPeer) {
 			t.Errorf("request to a removed peer: %v", err)
 		}
-		if err := alpha.SetPeers(t.Context(), c.Peers()); err != nil {
+		if err := sim.EditTo(t.Context(), alpha, c.Peers()); err != nil {
 			t.Fatal(err)
 		}
 		c.Await("alpha to reach charlie again", func() bool {

@@ -39,7 +39,7 @@ func TestGrowAndShrink(t *testing.T) {
 					list.Remove(p.Name)
 				}
 			}
-			if err := alpha.SetPeers(t.Context(), list); err != nil {
+			if err := sim.EditTo(t.Context(), alpha, list); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -85,7 +85,7 @@ func TestLeaderRemoved(t *testing.T) {
 		list.Remove(leader.Name())
 		on := c.Node(others[0])
 		sim.WhileServing(t, on, func() {
-			if err := on.SetPeers(t.Context(), list); err != nil {
+			if err := sim.EditTo(t.Context(), on, list); err != nil {
 				t.Fatal(err)
 			}
 			sim.AwaitVoters(t, c, others...)
@@ -133,7 +133,7 @@ func TestWritesOfRemovedNode(t *testing.T) {
 
 				list := c.Peers()
 				list.Remove(removed.Name())
-				if err := leader.SetPeers(t.Context(), list); err != nil {
+				if err := sim.EditTo(t.Context(), leader, list); err != nil {
 					t.Error(err)
 				}
 			})
@@ -187,10 +187,10 @@ func TestChangeUnderWayIsShown(t *testing.T) {
 			other, list := c.Nodes()[i], c.Peers()
 			list.Remove(c.Nodes()[3-i-slices.Index(c.Nodes(), leader)].Name())
 			var edits sync.WaitGroup
-			edits.Go(func() { other.SetPeers(t.Context(), list) })
 			edits.Go(func() {
+				sim.EditTo(t.Context(), other, list)
 				time.Sleep(gap)
-				other.SetPeers(t.Context(), c.Peers())
+				sim.EditTo(t.Context(), other, c.Peers())
 			})
 			for i := range 20 {
 				edits.Go(func() {

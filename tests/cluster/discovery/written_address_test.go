@@ -132,10 +132,13 @@ func TestMoveBeforeBootstrapKeepsOperatorsFile(t *testing.T) {
 // The operator lists app-2 at an address that its machine gets only later.
 func TestEditedAddressStays(t *testing.T) {
 	long.Costly(t)
-	edit := func(s *statefulSet, path string, host int) {
-		list := sim.NoError(peers.LoadFrom(path))
-		sim.Must(s.t, list.Update("app-2", func(p *peers.Peer) { p.IPAddr = s.addr(host).String() }))
-		sim.Must(s.t, list.Dump(path))
+	edit := func(s *statefulSet, nodes []*kith.Node, host int) {
+		for _, n := range nodes {
+			path := n.Status().PeersPath
+			list := sim.NoError(peers.LoadFrom(path))
+			sim.Must(s.t, list.Update("app-2", func(p *peers.Peer) { p.IPAddr = s.addr(host).String() }))
+			sim.Must(s.t, list.Dump(path))
+		}
 		time.Sleep(10 * time.Second)
 	}
 	restart := func(s *statefulSet, nodes []*kith.Node, at, want int) {
@@ -147,20 +150,18 @@ func TestEditedAddressStays(t *testing.T) {
 		}
 	}
 
-	for name, owner := range map[string]int{"in its own file": 2, "in another file": 0} {
-		withWrittenFiles(t, name, func(s *statefulSet, nodes []*kith.Node) {
-			nodes[2].Close()
-			edit(s, nodes[owner].Status().PeersPath, 10)
-			restart(s, nodes, 2, 10)
-			restart(s, nodes, 2, 10)
+	withWrittenFiles(t, "while it is stopped", func(s *statefulSet, nodes []*kith.Node) {
+		nodes[2].Close()
+		edit(s, nodes, 10)
+		restart(s, nodes, 2, 10)
+		restart(s, nodes, 2, 10)
 
-			restart(s, nodes, 10, 10)
-			restart(s, nodes, 11, 11) // the machine has had the address, and has left it
-		})
-	}
+		restart(s, nodes, 10, 10)
+		restart(s, nodes, 11, 11) // the machine has had the address, and has left it
+	})
 
 	withWrittenFiles(t, "while it runs", func(s *statefulSet, nodes []*kith.Node) {
-		edit(s, nodes[2].Status().PeersPath, 10)
+		edit(s, nodes, 10)
 		if problems := fmt.Sprint(nodes[2].Status().Problems); !strings.Contains(problems, "restart to apply") {
 			s.t.Errorf("the problems are %s", problems)
 		}
@@ -170,7 +171,7 @@ func TestEditedAddressStays(t *testing.T) {
 	withWrittenFiles(t, "back to a former address", func(s *statefulSet, nodes []*kith.Node) {
 		restart(s, nodes, 10, 10)
 		nodes[2].Close()
-		edit(s, nodes[2].Status().PeersPath, 2)
+		edit(s, nodes, 2)
 		restart(s, nodes, 10, 2)
 	})
 }
