@@ -138,22 +138,43 @@ func (a *app) whoApplies(path string) string {
 		}
 	}
 	if len(names) == 0 {
-		return "a node that uses this file applies the edit to the cluster, now or when it starts"
+		return "a running cluster follows when most voters have this list: copy it to all machines"
 	}
 
 	slices.Sort(names)
 	names = slices.Compact(names)
-	return fmt.Sprintf("%s on this machine %s this file and will apply the edit to the cluster",
+	return fmt.Sprintf("%s on this machine %s this file; the cluster follows when most voters have this list",
 		phrase.List(names), either(len(names) == 1, "uses", "use"))
 }
 
-// check returns why the list of the cluster does not allow an edit.
-func (l *localAgent) check(ctx context.Context, edit func(*peers.Peers) error) error {
-	list, err := l.client.Peers(ctx)
-	if err != nil {
-		return err
+// try makes an edit on a copy of the cluster's list, and returns the list before and after it, or why
+// the cluster does not allow it. Without a leader it only checks the edit, and returns no lists.
+func (l *localAgent) try(ctx context.Context, edit func(*peers.Peers) error) (before, after *peers.Peers, err error) {
+	read, hasLeader := l.client.Peers, l.status.Consensus != nil && l.status.Consensus.Leader != ""
+	if hasLeader {
+		read = l.client.AgreedPeers
 	}
-	return cmp.Or(edit(list.List), list.List.Validate())
+	list, err := read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	after = list.List.Clone()
+	if err := cmp.Or(edit(after), after.Validate()); err != nil || !hasLeader {
+		return nil, nil, err
+	}
+	return list.List, after, nil
+}
+
+// removalTimeout is the time for an edit that removes a peer, whose node first hands over its work.
+const removalTimeout = 25 * time.Second
+
+// editContext returns the context for one edit of the cluster's list.
+func (l *localAgent) editContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c := l.status.Consensus; c == nil || c.Leader == "" { // no work moves, so the usual time is enough
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, removalTimeout)
 }
 
 // apply makes the same changes to the list of the cluster.
@@ -169,12 +190,16 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 			replaced = d.Removed[i].Name
 		}
 		if err == nil {
+			ctx, cancel := l.editContext(ctx)
 			list, err = l.client.SetPeer(ctx, replaced, p)
+			cancel()
 		}
 	}
 	for _, p := range d.Removed[min(len(d.Added), len(d.Removed)):] {
 		if err == nil {
+			ctx, cancel := l.editContext(ctx)
 			list, err = l.client.RemovePeer(ctx, p.Name)
+			cancel()
 		}
 	}
 	if err == nil && l.confirm != nil {
@@ -210,7 +235,6 @@ func (a *app) editCluster(ctx context.Context, agent *localAgent, edit func(*pee
 func (a *app) noteCluster(agent *localAgent, size *clusterSize) {
 	a.note("%s", size)
 	if server := agent.status.Sync; server != nil {
-		a.note("make the same change at %s: the cluster returns to that list after about two minutes, "+
-			"but keeps added peers while they run", server.URL)
+		a.note("make the same change at %s: until then the nodes report that their lists differ", server.URL)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/node/locate"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
 )
@@ -47,9 +48,10 @@ func (a *app) peersAddCommand() *cobra.Command {
 		Use:   "add NAME",
 		Short: "add a peer to the list of the cluster",
 		Long: `Adds a peer to the peers file, which is replaced atomically. If an agent on this machine
-uses the file, the whole cluster has the peer when the command returns: start its node
-then. Otherwise the next node that uses the file applies the edit. A list with faults is
-refused, unless --force is given.
+uses the file, the whole cluster has the peer when the command returns, and the file has
+the list of the cluster: copy it to the other machines, and start the new node. Otherwise
+the cluster follows when most voters have the file. A list with faults is refused, unless
+--force is given.
 
 With --api or --node and without --file, it edits the list of that node's cluster, and
 needs no file. Otherwise it edits the file that a node would use. If there is none, it
@@ -187,8 +189,8 @@ func (a *app) peersRemoveCommand() *cobra.Command {
 		Long: `Removes a peer from the peers file, which is replaced atomically, and from the list of
 the whole cluster, if an agent on this machine uses the file or has joined without one.
 With --api or --node and without --file, it edits the list of that node's cluster, and
-needs no file. The node of that peer hands over what it leads and takes part no more: stop
-it afterwards.
+needs no file. The node of that peer first gets up to 15 s to hand over its shards and
+locks. Then it takes part no more: stop it afterwards.
 
 A list with faults is refused, unless --force is given. The last peer cannot be removed,
 because an empty list is a fault.`,
@@ -263,12 +265,21 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	if err != nil {
 		return err
 	}
-	if agent.uses(path) { // the cluster can have peers that are not in the file
-		if err := agent.check(ctx, edit); err != nil && !errors.Is(err, peers.ErrNotFound) && !ef.force {
+
+	// The file may be outdated, and is about to be copied. So it gets the cluster's list with the edit.
+	inFile, before, after := edit, (*peers.Peers)(nil), (*peers.Peers)(nil)
+	if agent.uses(path) {
+		switch before, after, err = agent.try(ctx, edit); {
+		case err == nil && before != nil:
+			inFile = func(list *peers.Peers) error {
+				*list = *peerlist.Rewrite(list, after)
+				return nil
+			}
+		case err != nil && !errors.Is(err, peers.ErrNotFound) && !ef.force:
 			return fmt.Errorf("the cluster does not accept this: %w; nothing was written", err)
 		}
 	}
-	done, err := editFile(ctx, path, fileOptions{create: create, force: ef.force}, edit)
+	done, err := editFile(ctx, path, fileOptions{create: create, force: ef.force}, inFile)
 	if (errors.Is(err, peers.ErrNotFound) || done.same) && agent.uses(path) { // the file may be ahead of the cluster
 		return a.editCluster(ctx, agent, edit)
 	}
@@ -281,7 +292,11 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 
 	var later error
 	if agent.uses(path) {
-		done.Cluster, later = agent.apply(ctx, done.diffJSON)
+		changes := done.diffJSON
+		if before != nil {
+			changes = newDiffJSON(before.Diff(after))
+		}
+		done.Cluster, later = agent.apply(ctx, changes)
 	}
 	err = a.print(done, func() {
 		a.printEdited(done)

@@ -52,7 +52,7 @@ func (a *app) printExplanation(e client.Explanation) {
 	}
 	a.printTable(t)
 	for _, c := range e.Conflicts {
-		lines = append(lines, "an edit was not applied: "+c)
+		lines = append(lines, "a change was not applied: "+c)
 	}
 	for _, p := range e.Pending {
 		lines = append(lines, "the leader waits: "+p)

@@ -23,7 +23,7 @@ there are no others, so a script can repeat it. Each NAME must be in the list. A
 that stays: then the command returns when the others have no votes any more. Stop their
 nodes afterwards: the change needs their votes.
 
-This also confirms a list that waits because it removes most of the voters.`,
+This also ends the wait for the nodes that most lists omit.`,
 		Example: `  kith peers keep alpha
   kith peers keep alpha bravo charlie --api 10.0.0.1:2033 --token-file token`,
 		Args: cobra.MinimumNArgs(1),
