@@ -170,7 +170,7 @@ func (o *operator) settle() {
 		return o.compareReplicas(o.machines)
 	})
 
-	o.formed = true
+	o.formed, o.commanded = true, nil
 	o.settleObservers()
 	o.journal.step("settled: machines %v, voters %v, list %v", o.machines, o.voters, names(o.list))
 }

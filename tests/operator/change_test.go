@@ -185,7 +185,7 @@ func (o *operator) maySwitchOff(e listEdit, staying []*machine) error {
 		}
 
 		s := node.Status()
-		if strings.Contains(fmt.Sprint(s.Findings), "may be switched off") {
+		if strings.Contains(fmt.Sprint(s.Findings, s.Notices), "may be switched off") {
 			return nil
 		}
 		removed := func(member kith.ConsensusMember) bool { return slices.Contains(e.remove, member.Name) }
@@ -198,7 +198,7 @@ func (o *operator) maySwitchOff(e listEdit, staying []*machine) error {
 	}
 
 	if o.zones != "" { // the spread may forbid the swap
-		o.confirm(e)
+		o.endWaits()
 	}
 	return fmt.Errorf("no status says that %v may go", e.remove)
 }
@@ -349,7 +349,7 @@ func (o *operator) renameOrMove() bool {
 			m.original = e.of(m.original)
 		}
 		if o.dice.oneIn(2) {
-			o.editFile(e, without(o.machines, m)...)
+			o.deploy(e.of(o.intended()))
 		}
 	}
 
@@ -413,7 +413,7 @@ func (o *operator) retiredReturns() bool {
 
 // awaitForgotten waits until ForgetAfter has removed the entries of retired machines.
 func (o *operator) awaitForgotten() bool {
-	if o.forgetAfter == 0 || o.server != nil || len(o.list.Peers) == len(o.machines) {
+	if o.forgetAfter == 0 || len(o.list.Peers) == len(o.machines) {
 		return false
 	}
 

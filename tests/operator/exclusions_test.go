@@ -3,6 +3,8 @@ package operator_test
 import (
 	"fmt"
 	"slices"
+
+	"github.com/kith-go/kith"
 )
 
 // This file has every situation that the test avoids. Each is a limit of a promise in the manual. If a
@@ -105,4 +107,33 @@ func (o *operator) joinByService() {
 			m.join = fmt.Sprint(service, ":", messagePort+1000)
 		}
 	}
+}
+
+// isCounted reports whether the leader has had time to count the files that followed the last command
+// about these entries.
+//
+// Exclusion 6: lists that change and change back between two counts have not changed.
+func (o *operator) isCounted(e listEdit) bool {
+	return !slices.ContainsFunc(e.names(), func(name string) bool { return slices.Contains(o.commanded, name) })
+}
+
+// mostVotersList reports whether most of the voters' files have an entry.
+//
+// Exclusion 7: the cluster follows outdated files if they become the majority. That costs no running
+// node its place, but the operator must correct the files, and remove the entries that have returned.
+func (o *operator) mostVotersList(name string) bool {
+	_, status := o.leader()
+	if status == nil {
+		return false
+	}
+
+	seats, listing := 0, 0
+	for _, m := range o.withFiles(o.machines) {
+		if slices.ContainsFunc(status.Members, func(s kith.ConsensusMember) bool { return s.Name == m.name && s.Voter }) {
+			if seats++; entry(m.readFile(), name) != nil {
+				listing++
+			}
+		}
+	}
+	return 2*listing > seats
 }

@@ -110,31 +110,29 @@ func (o *operator) writeFile(m *machine, list *peers.Peers) {
 	o.must(os.Rename(m.file+".new", m.file))
 }
 
-// editFile makes the edit in the file of one of these machines, however outdated the rest of it is.
-// It returns the new content, or nil if no file has the entries as the cluster has them.
-func (o *operator) editFile(e listEdit, machines ...*machine) *peers.Peers {
-	for _, m := range shuffled(o.dice, machines) {
-		if file := o.editFileOf(m, e); file != nil {
-			return file
-		}
+// deploy copies a list to the machines that have a file. One of three or more may be forgotten.
+func (o *operator) deploy(list *peers.Peers) {
+	machines := o.withFiles(o.machines)
+	if len(o.withFiles(o.voters)) >= 3 && o.dice.oneIn(2) {
+		machines = without(machines, pick(o.dice, machines))
 	}
-	return nil
+
+	o.journal.step("copy the list %v to %v", names(list), machines)
+	for _, m := range machines {
+		o.swapFile(m, list)
+	}
 }
 
-func (o *operator) editFileOf(m *machine, e listEdit) *peers.Peers {
-	defer o.lockFile(m)()
+func (o *operator) withFiles(machines []*machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return m.readFile() == nil })
+}
 
-	file := m.readFile()
-	if file == nil || !e.sameEntries(file, o.list) {
-		return nil
-	}
-	if file = e.of(file); file.Validate() != nil || entry(file, m.name) == nil {
-		return nil
-	}
-
-	o.journal.step("edit the file on %s: %v, now %v", m, e, names(file))
-	o.writeFile(m, file)
-	return file
+// filesSuffice reports whether new files are a change of the majority, whoever votes.
+func (o *operator) filesSuffice(e listEdit) bool {
+	return o.isCounted(e) && !slices.ContainsFunc(o.machines, func(m *machine) bool {
+		file := m.readFile()
+		return file == nil || !e.sameEntries(file, o.list)
+	})
 }
 
 // swapFile replaces the peers file of a machine that runs. It returns the former content, or nil,
@@ -149,7 +147,7 @@ func (o *operator) swapFile(m *machine, list *peers.Peers) *peers.Peers {
 	return former
 }
 
-// edit changes the list on the server, in a file or through the API. It returns the list that a new
+// edit changes the list on the server, in the files or through the API. It returns the list that a new
 // machine gets a copy of. The cluster may not have the change yet.
 func (o *operator) edit(e listEdit) *peers.Peers {
 	o.removed = append(o.removed, e.remove...)
@@ -160,22 +158,42 @@ func (o *operator) edit(e listEdit) *peers.Peers {
 		return nil
 	}
 
-	serving := slices.DeleteFunc(slices.Clone(o.machines), func(m *machine) bool {
-		return !m.enabled || entry(o.list, m.name) == nil || slices.Contains(o.removed, m.name)
-	})
-	if !o.dice.oneIn(4) {
-		if file := o.editFile(e, serving...); file != nil {
-			return file
-		}
+	if o.filesSuffice(e) && !o.dice.oneIn(3) {
+		list := e.of(o.intended())
+		o.deploy(list)
+		return list
 	}
 
 	o.journal.step("edit the list through the API: %v", e)
-	o.await("EditPeers succeeds", func() error {
-		return o.ask(pick(o.faultDice, serving), func(ctx context.Context, node *kith.Node) error {
-			return node.EditPeers(ctx, e.apply)
-		})
-	})
+	o.commanded = append(o.commanded, e.names()...)
+	o.await("EditPeers succeeds", func() error { return o.editPeers(e) })
+	list := e.of(o.intended())
+	if !o.dice.oneIn(3) {
+		o.deploy(list)
+	}
+	return list
+}
+
+// intended returns o.list with the edits that the operator has made since.
+func (o *operator) intended() *peers.Peers {
+	e := listEdit{remove: o.removed}
+	for _, m := range o.machines {
+		if p := entry(m.original, m.name); p != nil && entry(o.list, m.name) == nil && !slices.Contains(o.removed, m.name) {
+			e.put = append(e.put, p)
+		}
+	}
 	return e.of(o.list)
+}
+
+// editPeers is kith peers on a machine that stays.
+func (o *operator) editPeers(e listEdit) error {
+	serving := slices.DeleteFunc(slices.Clone(o.machines), func(m *machine) bool {
+		return !m.enabled || entry(o.list, m.name) == nil || slices.Contains(o.removed, m.name)
+	})
+	if len(serving) == 0 {
+		return errNoLeader
+	}
+	return o.ask(pick(o.faultDice, serving), func(ctx context.Context, node *kith.Node) error { return node.EditPeers(ctx, e.apply) })
 }
 
 // awaitEdit waits until the cluster has agreed on the edit.
@@ -185,19 +203,27 @@ func (o *operator) awaitEdit(e listEdit) {
 			return err
 		}
 		if !e.sameEntries(o.list, e.of(o.list)) {
-			o.confirm(e)
+			o.endWaits()
 			return fmt.Errorf("the list is %v", names(o.list))
 		}
 		return nil
 	})
 }
 
-// confirm repeats an edit of a file through the API, on a machine whose status asks for that.
-func (o *operator) confirm(e listEdit) {
-	for _, m := range o.machines {
-		if node := m.node(); o.server == nil && node != nil && strings.Contains(fmt.Sprint(node.Status().PeersConflicts), "confirm it") {
-			err := o.ask(m, func(ctx context.Context, node *kith.Node) error { return node.EditPeers(ctx, e.apply) })
-			o.journal.step("confirm %v on %s: %v", e, m, err)
+// endWaits runs the command that the leader's status gives for each removal that waits. A patient
+// operator lets the wait for a running machine pass.
+func (o *operator) endWaits() {
+	leader, _ := o.leader()
+	if leader == nil {
+		return
+	}
+
+	s := leader.node().Status()
+	for _, f := range slices.Concat(s.Findings, s.Notices) {
+		runs := slices.ContainsFunc(o.machines, func(m *machine) bool { return m.name == f.Subject && m.enabled })
+		waits := f.Code == "peer-removal-held" || f.Code == "peer-leaving" && !(runs && o.patient)
+		if waits && slices.Contains(o.removed, f.Subject) && strings.Contains(f.Text, "`kith peers remove "+f.Subject+"`") {
+			o.journal.step("end the wait for %s: %v", f.Subject, o.editPeers(listEdit{remove: []string{f.Subject}}))
 		}
 	}
 }
@@ -253,11 +279,19 @@ func (o *operator) checkList() error {
 	for _, name := range names(o.list) {
 		known := slices.ContainsFunc(o.all, func(m *machine) bool { return m.name == name })
 		if !known || slices.Contains(o.removed, name) {
+			if o.endWaits(); o.mostVotersList(name) {
+				o.deploy(o.intended())
+				o.journal.step("remove %s again: %v", name, o.editPeers(listEdit{remove: []string{name}}))
+			}
 			return fmt.Errorf("the list has %s", name)
 		}
 	}
 	if o.server != nil {
-		if diff := o.list.Diff(o.server.list.Load()); !diff.Empty() {
+		diff := o.list.Diff(o.server.list.Load())
+		if o.forgetAfter > 0 { // the machines are listed, so these are retired ones
+			diff.Added = nil
+		}
+		if !diff.Empty() {
 			return fmt.Errorf("the server's list differs: %v", diff)
 		}
 	}

@@ -145,6 +145,7 @@ type operator struct {
 	dice      dice
 	faultDice dice
 	disturbed bool    // faults accompany this procedure
+	patient   bool    // in this procedure, the operator lets the lists remove a running machine
 	events    []event // faults and their ends that are still to come
 
 	all       []*machine // every machine that has existed
@@ -153,13 +154,14 @@ type operator struct {
 	observers []*machine // those that should serve without being listed
 	hosts     int        // the number of names and addresses that were given out
 
-	formed   bool
-	cluster  *cluster
-	clusters []*cluster   // cluster, and those before a restore or recovery
-	list     *peers.Peers // the agreed list, when the operator last saw it
-	removed  []string     // names that must not be in that list
-	voters   []*machine   // when the cluster last settled
-	backup   *backup      // the latest one, or nil
+	formed    bool
+	cluster   *cluster
+	clusters  []*cluster   // cluster, and those before a restore or recovery
+	list      *peers.Peers // the agreed list, when the operator last saw it
+	removed   []string     // names that must not be in that list
+	commanded []string     // entries that commands have changed since the cluster last settled
+	voters    []*machine   // when the cluster last settled
+	backup    *backup      // the latest one, or nil
 }
 
 func newOperator(t *testing.T, s setup, dir string, server *listServer) *operator {
@@ -204,6 +206,8 @@ var procedures = []procedure{
 	{"wrong entry", 2, (*operator).wrongEntry},
 	{"wrong answers", 20, (*operator).wrongAnswers},
 	{"limited play", 4, (*operator).limitedPlay},
+	{"old file at boot", 4, (*operator).oldFileAtBoot},
+	{"list of ready nodes", 4, (*operator).listOfReadyNodes},
 	{"late file", 2, (*operator).lateFile},
 	{"rebuild", 6, (*operator).rebuild},
 	{"damaged file", 3, (*operator).damagedFile},
@@ -264,7 +268,7 @@ func (o *operator) run() {
 // begin prepares the nth attempt of a procedure.
 func (o *operator) begin(n uint64, name string) {
 	o.dice, o.faultDice = newDice(o.seed, 2*n), newDice(o.seed, 2*n+1)
-	o.disturbed = o.dice.oneIn(2)
+	o.disturbed, o.patient = o.dice.oneIn(2), o.faultDice.oneIn(4)
 	o.journal.begin(name)
 }
 

@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/peers"
 )
 
 // This file has the procedures in which a list is valid and wrong, or late.
 
-// expectNoLoss takes a lock on each machine. check fails the test if one of them was lost without a
+// expectNoLoss takes a lock on each machine but these. check fails the test if one of them was lost without a
 // fault, or if a machine has had to become a new member.
-func (o *operator) expectNoLoss() (check func()) {
+func (o *operator) expectNoLoss(except ...*machine) (check func()) {
 	locks, ids := make(map[*machine]*lock.Held), make(map[*machine]uint64)
-	for _, m := range o.machines {
+	for _, m := range without(o.machines, except...) {
 		o.await(m.name+" has a lock", func() error {
 			return o.ask(m, func(ctx context.Context, node *kith.Node) (err error) {
 				ids[m] = node.Status().Consensus.RaftID
@@ -93,12 +94,64 @@ func (o *operator) limitedPlay() bool {
 	o.disturb(m)
 	o.wait(5*time.Second + o.dice.upTo(10*time.Second))
 
-	if !o.disturbed && len(m.node().Status().PeersConflicts) == 0 {
-		o.t.Fatalf("silent: %s does not report the list that waits", m)
+	aboutList := func(f kithtype.Finding) bool { return f.Code == "peers-list-differs" || f.Code == "peer-removal-held" }
+	if !o.disturbed && !slices.ContainsFunc(m.node().Status().Findings, aboutList) {
+		o.t.Fatalf("silent: %s does not report its list", m)
 	}
 	o.journal.step("the file on %s is as before", m)
 	o.swapFile(m, right)
 	check()
+	return true
+}
+
+// oldFileAtBoot reboots a machine whose boot script writes the file of its first day again.
+func (o *operator) oldFileAtBoot() bool {
+	m := pick(o.dice, o.machines)
+	if m.readFile() == nil || m.original == nil || m.original.Diff(o.list).Empty() || len(o.voters) < 3 {
+		return false
+	}
+
+	check := o.expectNoLoss(m)
+	o.stop(m)
+	o.journal.step("%s boots with the list %v", m, names(m.original))
+	o.writeFile(m, m.original)
+	o.disturb(m)
+	o.start(m)
+
+	o.awaitReady(m)
+	o.wait(5 * time.Second)
+	check()
+	return true
+}
+
+// listOfReadyNodes is a rolling restart under a tool that lists only the machines which are ready.
+func (o *operator) listOfReadyNodes() bool {
+	if len(o.machines) < 3 || len(o.list.Peers) > len(o.machines) || o.server == nil && len(o.withFiles(o.machines)) < len(o.machines) {
+		return false
+	}
+
+	all := o.list.Clone()
+	render := func(ready []*machine) {
+		o.journal.step("the tool lists %v", ready)
+		if o.server != nil {
+			o.server.list.Store(partOf(all, ready...))
+			return
+		}
+		for _, m := range o.machines {
+			o.swapFile(m, partOf(all, ready...))
+		}
+	}
+
+	for _, m := range shuffled(o.dice, o.machines)[:2] {
+		o.disturb(m)
+		o.stopSomehow(m)
+		render(without(o.machines, m))
+		o.wait(o.dice.upTo(8 * time.Second))
+
+		o.start(m)
+		o.awaitReady(m)
+		render(o.machines)
+	}
 	return true
 }
 
