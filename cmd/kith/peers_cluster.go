@@ -166,6 +166,18 @@ func (l *localAgent) try(ctx context.Context, edit func(*peers.Peers) error) (be
 	return list.List, after, nil
 }
 
+// withoutLeaving returns list without the peers that most lists and the file omit. To write those
+// would cancel their removal.
+func (l *localAgent) withoutLeaving(list, file *peers.Peers) *peers.Peers {
+	list = list.Clone()
+	for _, f := range slices.Concat(l.status.Findings, l.status.Notices) {
+		if _, err := file.Get(f.Subject); err != nil && (f.Code == "peer-leaving" || f.Code == "peer-removal-held") {
+			_ = list.Remove(f.Subject) // the edit may have removed it
+		}
+	}
+	return list
+}
+
 // removalTimeout is the time for an edit that removes a peer, whose node first hands over its work.
 const removalTimeout = 25 * time.Second
 

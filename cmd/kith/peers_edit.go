@@ -272,7 +272,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 		switch before, after, err = agent.try(ctx, edit); {
 		case err == nil && before != nil:
 			inFile = func(list *peers.Peers) error {
-				*list = *peerlist.Rewrite(list, after)
+				*list = *peerlist.Rewrite(list, agent.withoutLeaving(after, list))
 				return nil
 			}
 		case err != nil && !errors.Is(err, peers.ErrNotFound) && !ef.force:

@@ -38,7 +38,7 @@ type facts struct {
 	now       time.Time
 }
 
-// omission says since when most lists have omitted a peer, without a start or stop of its node.
+// omission says since when most lists have omitted a peer, without a hold, or a start or stop of its node.
 type omission struct {
 	since time.Time
 	runs  bool
@@ -246,6 +246,9 @@ func (r *ruling) scheduleRemovals(omitted []string, changes entries) (due []stri
 			if leaver.Due = end.UTC().Truncate(time.Second); !r.now.Before(end) {
 				due = append(due, name)
 			}
+		}
+		if leaver.Hold != "" { // else the first node that recovers from an outage would remove the others
+			r.omissions[name] = omission{r.now, r.runs(name)}
 		}
 		r.pending.Leaving = append(r.pending.Leaving, leaver)
 	}

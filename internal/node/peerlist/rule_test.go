@@ -173,6 +173,20 @@ func TestClaimEndsWithItsBacker(t *testing.T) {
 	}
 }
 
+// Three of five nodes were unready for long, and the first one is listed again.
+func TestWaitBeginsAfterHold(t *testing.T) {
+	f := facts{agreed: listOf("a b c d e"), voters: []string{"a", "b", "c"}, reports: reportsOf("a b c d e: a b")}
+	f.last.Counted = entriesOf(f.agreed).hashes()
+	f.advance()
+	f.now = f.now.Add(time.Hour)
+	f.advance()
+
+	f.reports = reportsOf("a b c d e: a b c")
+	if d := f.advance(); len(d.list.Peers) != 5 || describePending(d.pending) != "d  e" {
+		t.Errorf("%d peers are left, and %v wait", len(d.list.Peers), d.pending.Leaving)
+	}
+}
+
 // Clusters store these hashes. Other ones would look like a change of all lists, and undo all commands.
 func TestHashesAreStable(t *testing.T) {
 	want := map[string]string{"a": "EsQBIFiO0jwh3w-EpRsqaDb1", "info/N2ZNWJX3h1js": "0aTci2HvUfpf"}

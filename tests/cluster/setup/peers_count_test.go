@@ -124,6 +124,14 @@ func TestRemovalWaitIsLimited(t *testing.T) {
 	})
 }
 
+func TestHolderRemovesItsOwnNode(t *testing.T) {
+	withNodes(t, 4, func(t *testing.T, c *kithtest.Cluster) {
+		ctx, cancel := context.WithTimeout(sim.MustAcquire(t, c.Node("delta"), "job").Context(), 3*time.Second)
+		defer cancel()
+		sim.Must(t, c.Node("delta").EditPeers(ctx, func(l *peers.Peers) error { return l.Remove("delta") }))
+	})
+}
+
 // The deletion of all keys neither undoes a command nor ends a removal.
 func TestClearKeepsCount(t *testing.T) {
 	long.Test(t)
