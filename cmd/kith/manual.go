@@ -58,7 +58,7 @@ func writeManual(cmd *cobra.Command, dir string) error {
 
 // documented returns the commands and topics that the help of cmd lists.
 func documented(cmd *cobra.Command) []*cobra.Command {
-	return filter(cmd.Commands(), func(sub *cobra.Command) bool { return !sub.Hidden && sub.Deprecated == "" })
+	return filter(cmd.Commands(), func(sub *cobra.Command) bool { return !sub.Hidden })
 }
 
 // manualName returns the name and the section of a page, such as kith-peers-add and 1.

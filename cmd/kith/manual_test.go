@@ -20,7 +20,7 @@ func TestManualHasAllCommands(t *testing.T) {
 
 	walk((&app{}).rootCommand(), func(cmd *cobra.Command) {
 		files, _ := filepath.Glob(filepath.Join(dir, "man?", strings.ReplaceAll(cmd.CommandPath(), " ", "-")+".[17]"))
-		if listed := !cmd.Hidden && cmd.Deprecated == ""; listed != (len(files) == 1) {
+		if listed := !cmd.Hidden; listed != (len(files) == 1) {
 			t.Errorf("%s has the pages %q", cmd.CommandPath(), files)
 		}
 		if len(files) == 0 {

@@ -99,7 +99,7 @@ func (f Facts) judge(path string, answer *peers.Peers) Verdict {
 
 // sameCluster reports whether two nodes seem to belong to the same cluster. If both have a label,
 // the labels decide. Otherwise it compares their keys or their peers files, and as a last resort
-// their addresses. Earlier releases use the same rule.
+// their addresses.
 func sameCluster(a, b statedir.Node) bool {
 	switch {
 	case a.Cluster != "" && b.Cluster != "":

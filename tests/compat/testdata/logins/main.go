@@ -1,5 +1,4 @@
-// Command logins is a replica of a web service with sessions and a rate limit. Without touch.go, it
-// builds with release 0.11.0 and later.
+// Command logins is a replica of a web service with sessions and a rate limit. touch.go adds TouchAfter.
 //
 //	logins NAME ADDRESS
 package main
