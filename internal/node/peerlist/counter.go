@@ -108,6 +108,7 @@ type counter struct {
 	*Reconciler
 	// last replaces a stored count that was deleted, or that a list which had never changed did not need.
 	last      state.ListCount
+	hadKey    bool // the count has been stored
 	omissions map[string]omission
 	drained   []string // the peers that the previous round has drained
 	differs   bool     // a list has differed from the cluster's
@@ -182,8 +183,10 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 		return minCountPause, c.write(ctx, func(ctx context.Context) error { return c.cluster.ProposePeers(ctx, first, 0) })
 	}
 
-	// The first list of a cluster stands for its count, so most clusters never need the key.
-	implied := s.Count.Counted == nil && s.Revision == 1
+	// The first list of a cluster stands for its count, so most clusters never need the key. An inherited
+	// one gets the key while it is known as such, with its first count or with the voters that it awaits.
+	c.hadKey = c.hadKey || s.Count.Revision != 0
+	implied := !c.hadKey && !s.Inherited && s.Revision == 1
 	if implied {
 		c.last = state.ListCount{Counted: entriesOf(s.Agreed).hashes()}
 	} else if s.Count.Counted != nil || s.Count.Claimed != nil {

@@ -71,8 +71,10 @@ type Replicated struct {
 	Voters   []string
 	// Nonmembers are the peers of Agreed that are no members.
 	Nonmembers []string
-	Count      state.StoredCount
-	Pending    state.ListPending
+	// Inherited means that release 0.12.0, which ignored some lists, may have run this cluster.
+	Inherited bool
+	Count     state.StoredCount
+	Pending   state.ListPending
 }
 
 // Reconciler keeps a node's own list and the cluster's apart, because the own one may be old or wrong

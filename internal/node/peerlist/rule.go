@@ -180,7 +180,8 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 	// A voter on its way out may be the only one whose list has not followed a command yet.
 	settled := !slices.ContainsFunc(r.voters, func(voter string) bool { return r.listed[voter].peer == nil })
 	if r.count.Counted == nil { // the first count changes nothing, so it must not be a partial one
-		if settled && !slices.ContainsFunc(r.voters, r.isSilent) && len(r.lists) > 0 {
+		r.pending.Awaited = r.awaited()
+		if settled && len(r.pending.Awaited) == 0 && len(r.lists) > 0 {
 			r.count.Counted = entries{}.with(majority).hashes()
 		}
 		return changes, nil
@@ -208,6 +209,14 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 		}
 	}
 	return changes, omitted
+}
+
+// awaited returns the silent voters, sorted. There are none if the others show that the cluster runs without lists.
+func (r *ruling) awaited() []string {
+	if len(r.lists) == 0 && slices.ContainsFunc(r.voters, func(voter string) bool { return r.reports[voter].None }) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(slices.Values(r.voters)), func(voter string) bool { return !r.isSilent(voter) })
 }
 
 // record makes e the last count of its entry.
