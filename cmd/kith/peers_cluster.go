@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith/client"
@@ -207,12 +208,8 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 			cancel()
 		}
 	}
-	for _, p := range d.Removed[min(len(d.Added), len(d.Removed)):] {
-		if err == nil {
-			ctx, cancel := l.editContext(ctx)
-			list, err = l.client.RemovePeer(ctx, p.Name)
-			cancel()
-		}
+	if removed := d.Removed[min(len(d.Added), len(d.Removed)):]; err == nil && len(removed) > 0 {
+		list, err = l.remove(ctx, removed)
 	}
 	if err == nil && l.confirm != nil {
 		err = l.confirm(ctx, l.client, list.List)
@@ -221,6 +218,27 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 		return nil, err
 	}
 	return newClusterSize(list.List), nil
+}
+
+// remove removes peers in one edit, so that no work moves from one of them to another.
+func (l *localAgent) remove(ctx context.Context, removed []*peers.Peer) (list client.Peers, err error) {
+	var names []string
+	for _, p := range removed {
+		names = append(names, p.Name)
+	}
+
+	step := len(names)
+	if strings.HasPrefix(l.status.Version, "0.12.") { // it takes one name, and moves no work
+		step = 1
+	}
+	for batch := range slices.Chunk(names, step) {
+		if err == nil {
+			ctx, cancel := l.editContext(ctx)
+			list, err = l.client.RemovePeers(ctx, batch[0], batch[1:]...)
+			cancel()
+		}
+	}
+	return list, err
 }
 
 // editCluster changes the list of the agent's cluster, and no file.

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/peers"
 )
 
 func TestPeersKeep(t *testing.T) {
@@ -40,5 +44,42 @@ func TestPeersKeepWaitsForVotes(t *testing.T) {
 	c.Kill("charlie")
 	if _, err := alpha.KV().Set(t.Context(), "alone", nil); err != nil {
 		t.Error(err)
+	}
+}
+
+// editCounter counts the edits of a node's list that remove peers.
+type editCounter struct {
+	*kith.Node
+	removals atomic.Int32
+	version  string
+}
+
+func (n *editCounter) Status() kith.Status {
+	s := n.Node.Status()
+	s.Version = n.version
+	return s
+}
+
+func (n *editCounter) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
+	removes := false
+	err := n.Node.EditPeers(ctx, func(list *peers.Peers) error {
+		before, err := len(list.Peers), edit(list)
+		removes = len(list.Peers) < before
+		return err
+	})
+	if removes {
+		n.removals.Add(1)
+	}
+	return err
+}
+
+func TestPeersKeepIsOneEdit(t *testing.T) {
+	long.Test(t)
+	for version, want := range map[string]int32{kith.Version: 1, "0.12.0": 2} {
+		alpha := &editCounter{Node: kithtest.Start(t, 3, kithtest.Options{}).Node("alpha"), version: version}
+		cli(t, "peers", "keep", "alpha", "--api", serveNode(t, alpha)).want(t, exitOK, "- bravo", "- charlie")
+		if _, agreed, _ := alpha.PeersLists(); alpha.removals.Load() != want || len(agreed.Peers) != 1 {
+			t.Errorf("on %s, %d edits have left %v", version, alpha.removals.Load(), agreed)
+		}
 	}
 }
