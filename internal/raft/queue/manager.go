@@ -5,11 +5,13 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Manager takes slots for one owner: a node, or a program that a node acts for. Use New to create one. It is safe
@@ -119,6 +121,23 @@ func (m *Manager) propose(ctx context.Context, cmd *statepb.Command) (*statepb.R
 	}
 	defer func() { <-m.pending }()
 	return m.replica.Propose(ctx, cmd)
+}
+
+// removalPoll is the interval at which awaitRemoval checks the mark.
+const removalPoll = 50 * time.Millisecond
+
+// awaitRemoval blocks while the node of a session is about to be removed, which would cut off the work
+// of a new slot. It reports whether it has waited; the session may have ended then.
+func (m *Manager) awaitRemoval(ctx context.Context, session replica.Session) (waited bool) {
+	for session.Context.Err() == nil && !m.stop.begun.Load() {
+		marked := false
+		_ = m.replica.View(func(s *state.Machine) { marked = s.AwaitsRemoval(session.ID) }) // without a state there is no mark
+		if !marked || !wakeup.Sleep(ctx, removalPoll) {
+			break
+		}
+		waited = true
+	}
+	return waited
 }
 
 // explain returns the error for a call whose context has ended. It asks the replica first, whose
