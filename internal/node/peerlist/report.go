@@ -106,12 +106,14 @@ type Waiting struct {
 	Leaving []state.Leaver
 	// Conflicts say what does not apply until an operator acts.
 	Conflicts []string
+	// Awaited are the voters whose silence holds up the first count.
+	Awaited []string
 }
 
 // Waiting returns what does not apply yet. It does not block.
 func (r *Reconciler) Waiting() Waiting {
 	pending := r.cluster.ListPending()
-	w := Waiting{Leaving: pending.Leaving, Conflicts: pending.Conflicts}
+	w := Waiting{Leaving: pending.Leaving, Conflicts: pending.Conflicts, Awaited: pending.Awaited}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
