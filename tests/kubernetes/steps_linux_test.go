@@ -195,7 +195,22 @@ func (s *scenario) scaleToFive(t *testing.T) {
 		}
 		return nil
 	})
-	s.scale(t, 3)
+
+	// Now the files omit the stopped agents, which would leave only after ten minutes.
+	began = time.Now()
+	s.upgrade(t, "replicas=3")
+	first := s.client(t, s.awaitPods(t, "kith", 3, pod.ready)[0])
+	await(t, func() error {
+		status, err := first.Status(call(t))
+		leaves := func(f client.Finding) bool { return f.Code == "peer-leaving" && f.Subject == "kith-4" }
+		if err == nil && !slices.ContainsFunc(status.Notices, leaves) {
+			err = fmt.Errorf("kith-4 is not leaving: %+v", status.Notices)
+		}
+		return err
+	})
+	s.follow(t, "Scale back at once")
+	s.awaitHealthy(t, 3)
+	s.checkNoPause(t, began)
 }
 
 func (s *scenario) scaleToOne(t *testing.T) {
