@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -238,6 +239,22 @@ func (r *Reconciler) current() *peers.Peers {
 		return both
 	}
 	return r.own
+}
+
+// Overridden returns the agreed control address of a peer that this node has sought elsewhere for
+// cutOffTime without finding a leader, and "" for all others. It does not block.
+func (r *Reconciler) Overridden(name string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lostAt.IsZero() || time.Since(r.lostAt) < cutOffTime || !slices.Contains(r.differing, name) {
+		return ""
+	}
+
+	listed, err := r.agreed.Get(name)
+	if err != nil {
+		return ""
+	}
+	return listed.ControlEndpoint()
 }
 
 // LastAgreed returns the latest agreed list that this node knows, also from an earlier run, nil if there is none. It must not be changed.
