@@ -1,0 +1,32 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/peers"
+)
+
+// An edit of the file must not cancel the removals that wait.
+func TestEditKeepsLeavingPeersOut(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode()
+	node.status.PeersPath = writePeers(t, t.TempDir(), "alpha", "bravo")
+	node.status.Consensus = &kithtype.ConsensusStatus{Leader: "alpha"}
+	node.status.Notices = []kithtype.Finding{{Code: "peer-leaving", Subject: "delta"}, {Code: "peer-leaving", Subject: "echo"}}
+	node.status.Findings = []kithtype.Finding{{Code: "peer-removal-held", Subject: "foxtrot"}}
+
+	var err error
+	if node.agreed, err = peers.LoadFrom(writePeers(t, t.TempDir(), "alpha", "bravo", "charlie", "delta", "echo", "foxtrot")); err != nil {
+		t.Fatal(err)
+	}
+	cli(t, "peers", "remove", "delta", "--file", node.status.PeersPath, "--api", serveNode(t, node)).want(t, exitOK)
+
+	file, err := peers.LoadFrom(node.status.PeersPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if all := file.Sorted(); len(all) != 3 || all[2].Name != "charlie" || len(node.agreed.Peers) != 5 {
+		t.Errorf("the file has %v, and the cluster %v", all, node.agreed.Peers)
+	}
+}
