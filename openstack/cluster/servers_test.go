@@ -15,6 +15,8 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/openstack/cluster"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 	"github.com/kith-go/kith/peers"
@@ -242,6 +244,13 @@ func TestClusterFollowsServers(t *testing.T) {
 	awaitPeers(t, nodes, "alpha bravo charlie delta")
 
 	cloud.set(all[0], all[2], all[3])
+	wait.Until(t, "bravo is leaving", func() bool {
+		leaves := func(f kithtype.Finding) bool { return f.Code == "peer-leaving" && f.Subject == "bravo" }
+		return slices.ContainsFunc(nodes[0].Status().Notices, leaves)
+	})
+	if err := nodes[0].EditPeers(t.Context(), func(list *peers.Peers) error { return list.Remove("bravo") }); err != nil { // ends the wait
+		t.Fatal(err)
+	}
 	awaitPeers(t, []*kith.Node{nodes[0], nodes[2], nodes[3]}, "alpha charlie delta")
 
 	contacts, err := cluster.Servers{Client: login(t, cloud.Cloud), Cluster: "shop"}.Contacts(t.Context())
