@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
@@ -172,7 +173,7 @@ func (l *localAgent) try(ctx context.Context, edit func(*peers.Peers) error) (be
 func (l *localAgent) withoutLeaving(list, file *peers.Peers) *peers.Peers {
 	list = list.Clone()
 	for _, f := range slices.Concat(l.status.Findings, l.status.Notices) {
-		if _, err := file.Get(f.Subject); err != nil && (f.Code == "peer-leaving" || f.Code == "peer-removal-held") {
+		if _, err := file.Get(f.Subject); err != nil && health.IsRemoval(f) {
 			_ = list.Remove(f.Subject) // the edit may have removed it
 		}
 	}

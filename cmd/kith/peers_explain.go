@@ -63,6 +63,6 @@ func (a *app) printExplanation(e client.Explanation) {
 		a.say("\n- %s", strings.Join(lines, "\n- "))
 	}
 	if hasFile && joined {
-		a.say("Peers that are not in this agent's file take part all the same. With --write-peers the agent adds them.")
+		a.say("Peers that are not in this agent's file take part all the same, until `kith peers remove` removes them.")
 	}
 }

@@ -30,3 +30,17 @@ func TestEditKeepsLeavingPeersOut(t *testing.T) {
 		t.Errorf("the file has %v, and the cluster %v", all, node.agreed.Peers)
 	}
 }
+
+// explainedNode has the same list in its file and in the cluster.
+type explainedNode struct{ *fakeNode }
+
+func (n explainedNode) PeersLists() (own, agreed, inForce *peers.Peers) {
+	return n.list, n.list, n.list
+}
+
+func TestExplainNamesLeavingPeer(t *testing.T) {
+	t.Parallel()
+	node := explainedNode{newFakeNode()}
+	node.status.Notices = []kithtype.Finding{{Code: "peer-leaving", Subject: "bravo", Text: "most lists omit bravo"}}
+	cli(t, "peers", "explain", "--api", serveNode(t, node)).want(t, exitUnhealthy, "bravo: most lists omit bravo")
+}
