@@ -60,6 +60,7 @@ var messageCalls = []call{
 	{"Subscription.All", func(c *caller) error {
 		s := must(c.Subscribe(c.id))
 		defer s.Close()
+		check(s.Ready(c.patient)) // or the publications of other callers cause a LagError
 		c.publishBeside()
 		return follow(c, s.All(c.ctx()))
 	}},
