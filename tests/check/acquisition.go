@@ -17,6 +17,7 @@ type Acquisition struct {
 
 	holder                                        uint64 // the token of the holder that caused a refusal, or 0
 	requested, granted, canceled, ended, released moment
+	drained                                       moment // since when the removal of its node may have revoked it
 }
 
 // Acquire records that client requests a slot in the queue now, to be among the first limit.
@@ -25,7 +26,7 @@ func (r *Recorder) Acquire(client int, queue string, limit int) *Acquisition {
 	defer r.mu.Unlock()
 	a := &Acquisition{
 		recorder: r, Queue: queue, Client: client, Limit: limit, Label: fmt.Sprint("a", len(r.acquisitions)+1),
-		requested: r.nowLocked(), granted: never, canceled: never, ended: never, released: never,
+		requested: r.nowLocked(), granted: never, canceled: never, ended: never, released: never, drained: never,
 	}
 	r.acquisitions = append(r.acquisitions, a)
 	return a
@@ -108,6 +109,24 @@ func (r *Recorder) ClientsStopped(stopped func(client int) bool) {
 		if stopped(a.Client) {
 			r.setLocked(&a.canceled)
 			r.setLocked(&a.ended)
+		}
+	}
+}
+
+// Drain records that the node of these clients is being removed until done is called. That revokes
+// all their slots, also those that they request meanwhile.
+func (r *Recorder) Drain(drained func(client int) bool) (done func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	began := r.nowLocked()
+
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, a := range r.acquisitions {
+			if drained(a.Client) && a.drained == never {
+				a.drained = began
+			}
 		}
 	}
 }

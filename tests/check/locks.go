@@ -89,6 +89,9 @@ func (q *queueChecker) mayLeave(a *Acquisition) moment {
 		return a.ended
 	}
 	first := a.canceled
+	if a.drained.seq < first.seq {
+		first = a.drained
+	}
 	for _, revoked := range q.revocations {
 		if revoked.token == a.Token && revoked.requested.seq < first.seq {
 			first = revoked.requested

@@ -167,6 +167,22 @@ func TestLocks(t *testing.T) {
 			w.Revoke("l", 5)
 			w.read(7)
 		}},
+		{"holder removed by the drain of its node", locks, func(w writer) {
+			a := w.Acquire(1, "l", 1)
+			a.Granted(5)
+			w.Drain(func(client int) bool { return client == 1 })()
+			w.read(7)
+		}},
+		{"waiter overtaken in the drain of its node", nil, func(w writer) {
+			w.Acquire(1, "l", 1).Queued(5)
+			w.Drain(func(client int) bool { return client == 1 })()
+			w.Acquire(2, "l", 1).Granted(6)
+		}},
+		{"waiter overtaken in the drain of another node", locks, func(w writer) {
+			w.Acquire(1, "l", 1).Queued(5)
+			w.Drain(func(client int) bool { return client == 3 })()
+			w.Acquire(2, "l", 1).Granted(6)
+		}},
 		{"waiter removed by a revocation", nil, func(w writer) {
 			a, b := w.Acquire(1, "l", 1), w.Acquire(2, "l", 1)
 			a.Granted(5)

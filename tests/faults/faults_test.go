@@ -75,7 +75,7 @@ func randomFaults(t *testing.T, seed uint64) {
 			slow.nodeKilled(c.Node(name))
 		}
 
-		(&nemesis{c: c, names: names, chance: chance, onStop: onStop}).run(ctx)
+		(&nemesis{c: c, names: names, chance: chance, onStop: onStop, onRemove: queuers.nodeDrains}).run(ctx)
 		stop()
 		wg.Wait()
 		stopAgents()

@@ -245,7 +245,7 @@ func (r *lateRun) checkSafety(seed uint64) {
 	queuers := &queueClients{h: h, seed: seed, names: r.names, node: running, think: 10 * time.Second}
 	wg.Go(func() { queuers.run(ctx, 1) })
 
-	m := &nemesis{c: c, names: r.names, chance: r.chance, onStop: func(name string) {
+	m := &nemesis{c: c, names: r.names, chance: r.chance, onRemove: queuers.nodeDrains, onStop: func(name string) {
 		queuers.nodeStopped(name)
 		r.shards.nodeStopped(name)
 	}}

@@ -107,10 +107,15 @@ func (q *queueClients) run(ctx context.Context, each int) {
 }
 
 // nodeStopped records that the clients on a node have stopped.
-func (q *queueClients) nodeStopped(name string) {
-	q.h.ClientsStopped(func(client int) bool {
+func (q *queueClients) nodeStopped(name string) { q.h.ClientsStopped(q.clientsOn(name)) }
+
+// nodeDrains records that a node is being removed, until done is called.
+func (q *queueClients) nodeDrains(name string) (done func()) { return q.h.Drain(q.clientsOn(name)) }
+
+func (q *queueClients) clientsOn(name string) func(client int) bool {
+	return func(client int) bool {
 		return client >= firstQueueClient && q.names[(client-firstQueueClient)%len(q.names)] == name
-	})
+	}
 }
 
 // pause waits for a random time with the given mean, and reports whether ctx is still valid.

@@ -18,6 +18,8 @@ type nemesis struct {
 	names  []string
 	chance *rand.Rand
 	onStop func(name string) // called before a process ends, if not nil
+
+	onRemove func(name string) (done func()) // encloses the command that removes a node, if not nil
 }
 
 func (m *nemesis) randomNode() string { return m.names[m.chance.IntN(len(m.names))] }
@@ -211,7 +213,13 @@ func (m *nemesis) removePeer(name string) {
 		return sim.EditTo(ctx, on, list) == nil
 	}
 
+	done := func() {}
+	if m.onRemove != nil {
+		done = m.onRemove(name)
+	}
 	edit(m.c.Nodes()[i], list) // it may take effect in spite of an error
+	done()
+
 	m.afterWhile(func() {
 		for range 100 {
 			if slices.ContainsFunc(m.c.Nodes(), func(n *kith.Node) bool { return n.Name() != name && edit(n, m.c.Peers()) }) {
