@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/migrate"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
@@ -88,7 +90,7 @@ func checkSame(t *testing.T, c *kithtest.Cluster, want string) {
 	}
 }
 
-// keys lists the keys that do not expire.
+// keys lists the keys that do not expire, without the count of the lists, which the leader adds.
 func keys(t *testing.T, node *kith.Node) (text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -98,7 +100,7 @@ func keys(t *testing.T, node *kith.Node) (text string) {
 		if err != nil {
 			t.Fatalf("%s: %v", node.Name(), err)
 		}
-		if e.TTL == 0 {
+		if e.TTL == 0 && !strings.HasPrefix(e.Key, state.ListPrefix) {
 			text += fmt.Sprintf("%s@%d ", e.Key, e.Revision)
 		}
 	}
