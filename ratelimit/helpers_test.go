@@ -134,12 +134,6 @@ func (s *site) entriesOf(do func()) uint64 {
 	return applied() - before
 }
 
-func durationOf(do func()) time.Duration {
-	began := time.Now()
-	do()
-	return time.Since(began)
-}
-
 type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
