@@ -49,9 +49,10 @@ const (
 
 // Watch follows a peers file, which need not exist yet. The first element comes at once: the list
 // as it is, or an error if there is none. Then one comes for each change of the list: at once if a
-// rename replaces the file or a symbolic link on the way to it, as in Kubernetes; after 0.2 s
-// without further change if the file is written in place; and within 3 s on file systems that send
-// no notifications. On macOS and the BSDs, the file is polled every 0.2 s instead.
+// rename replaces the file or a symbolic link in its directory, as in Kubernetes; after 0.2 s
+// without further change if the file is written in place; and within 3 s if a link in another
+// directory changes, or the file system sends no notifications. On macOS and the BSDs, the file is
+// polled every 0.2 s instead.
 //
 //	for change, err := range peers.Watch(ctx, path) {
 //		if err != nil {

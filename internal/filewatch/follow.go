@@ -70,11 +70,9 @@ func CheckRegular(path string) error {
 
 // Follow streams each new content of a file, and each new error that lasts. The stream runs in the
 // caller's goroutine, so changes during the loop body are seen as one. It ends with ctx.
-func Follow(ctx context.Context, file File) iter.Seq[Content] { return shared.follow(ctx, file) }
-
-func (p *pool) follow(ctx context.Context, file File) iter.Seq[Content] {
+func Follow(ctx context.Context, file File) iter.Seq[Content] {
 	return func(yield func(Content) bool) {
-		f := follower{File: file, watcher: p.newWatcher(file.Config)}
+		f := follower{File: file, watcher: New(file.Config)}
 		defer f.watcher.Close()
 
 		for ctx.Err() == nil {
@@ -117,7 +115,7 @@ func (f *follower) look() {
 
 	// A writer may have begun since the watcher woke up.
 	how := f.watcher.origin
-	if later := f.watcher.subscription.peek(); later == created || later == written {
+	if later := origin(f.watcher.latest.Load()); later == created || later == written {
 		how = written
 	}
 
@@ -146,7 +144,7 @@ func (f *follower) mustRead() bool {
 	}
 
 	if f.pending == nil && !f.watcher.notified && time.Since(f.readAt) < f.watcher.cfg.Poll &&
-		!f.watcher.complete && slices.EqualFunc(infos, f.infos, sameVersion) {
+		!f.watcher.watching && slices.EqualFunc(infos, f.infos, sameVersion) {
 		return false
 	}
 	f.infos, f.readAt = infos, time.Now()
@@ -169,7 +167,7 @@ func (f *follower) delayOf(content Content, how origin) time.Duration {
 		return max(f.Settle, errorDelay)
 	case how == written || len(content.Data) == 0:
 		return f.Settle
-	case how == renamed || f.SelfChecking && !f.watcher.complete:
+	case how == renamed || f.SelfChecking && !f.watcher.watching:
 		return 0
 	case how == created:
 		return min(f.Settle, createDelay)

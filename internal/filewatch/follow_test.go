@@ -39,7 +39,7 @@ type followed struct {
 }
 
 // start follows path, and returns when it has been read once. The first content is dropped.
-func start(t *testing.T, p *pool, path string, file File) *followed {
+func start(t *testing.T, path string, file File) *followed {
 	t.Helper()
 	f := &followed{t: t, contents: make(chan Content, 100)}
 	file.Paths = []string{path}
@@ -53,7 +53,7 @@ func start(t *testing.T, p *pool, path string, file File) *followed {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() {
-		for content := range p.follow(t.Context(), file) {
+		for content := range Follow(t.Context(), file) {
 			f.contents <- content
 		}
 	})
@@ -84,8 +84,6 @@ func (f *followed) waitUntilRead(text string) {
 	f.t.Helper()
 	wait.Until(f.t, "the file is read", func() bool { return *f.read.Load() == text })
 }
-
-func newPool() *pool { return &pool{goos: runtime.GOOS, open: fsnotify.NewWatcher} }
 
 func needInotify(t *testing.T) {
 	t.Helper()
@@ -123,7 +121,7 @@ func newFile(t *testing.T) string {
 func TestAtomicReplacementIsDeliveredAtOnce(t *testing.T) {
 	needInotify(t)
 	path := newFile(t)
-	f := start(t, newPool(), path, File{Config: Config{Poll: never}, Settle: never})
+	f := start(t, path, File{Config: Config{Poll: never}, Settle: never})
 
 	for i := range 20 {
 		must(t, replace(path, fmt.Sprint(i)))
@@ -147,7 +145,7 @@ func TestKubernetes(t *testing.T) {
 	update(0)
 	must(t, os.Symlink("..data/file", "file"))
 
-	f := start(t, newPool(), "file", File{Config: Config{Poll: never}, Settle: never})
+	f := start(t, "file", File{Config: Config{Poll: never}, Settle: never})
 	for n := 1; n < 10; n++ {
 		update(n)
 		f.want(fmt.Sprint("..", n))
@@ -181,7 +179,8 @@ func TestWaysToSave(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := newFile(t)
-			f := start(t, newPool(), path, File{Config: Config{Poll: never}, Settle: time.Millisecond})
+			cfg := Config{Poll: never, FastPoll: 10 * time.Millisecond} // polls while the directory is missing
+			f := start(t, path, File{Config: cfg, Settle: time.Millisecond})
 
 			for _, text := range []string{"a", "b", "c"} {
 				must(t, save(path, text))
@@ -196,7 +195,7 @@ func TestDirectoryThatDoesNotExistYet(t *testing.T) {
 	needInotify(t)
 	top := filepath.Join(t.TempDir(), "a")
 	path := filepath.Join(top, "b", "c", "file")
-	f := start(t, newPool(), path, File{Config: Config{Poll: never}, Settle: time.Millisecond})
+	f := start(t, path, File{Config: Config{Poll: never, FastPoll: 10 * time.Millisecond}, Settle: time.Millisecond})
 
 	for _, text := range []string{"one", "two"} {
 		must(t, os.MkdirAll(filepath.Dir(path), 0o700), replace(path, text))
@@ -222,7 +221,7 @@ func TestHalfWrittenFileIsNotDelivered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := newFile(t)
-			f := start(t, newPool(), path, File{Config: Config{Poll: 10 * time.Millisecond}, Settle: never})
+			f := start(t, path, File{Config: Config{Poll: 10 * time.Millisecond}, Settle: never})
 
 			must(t, prepare(path), write(path, "half"))
 			f.waitUntilRead("half")
@@ -241,9 +240,8 @@ func TestVirtualTime(t *testing.T) {
 	}
 
 	bubble.Test(t, func(t *testing.T) {
-		p := &pool{open: func() (*fsnotify.Watcher, error) { panic("a bubble uses notifications") }}
 		path := newFile(t)
-		f := start(t, p, path, File{Config: Config{FastPoll: time.Second}, Settle: 2 * time.Second})
+		f := start(t, path, File{Config: Config{FastPoll: time.Second}, Settle: 2 * time.Second})
 		begun := time.Now()
 
 		time.Sleep(time.Second / 10)
@@ -262,22 +260,22 @@ func TestPollingReplacesRefusedNotifications(t *testing.T) {
 	needInotify(t)
 	var exhausted atomic.Bool
 	exhausted.Store(true)
-	p := &pool{open: func() (*fsnotify.Watcher, error) {
+	open := func() (*fsnotify.Watcher, error) {
 		if exhausted.Load() {
 			return nil, syscall.EMFILE
 		}
 		return fsnotify.NewWatcher()
-	}}
+	}
 
 	path := newFile(t)
-	f := start(t, p, path, File{Config: Config{Poll: never, FastPoll: time.Millisecond}})
+	f := start(t, path, File{Config: Config{Poll: never, FastPoll: time.Millisecond, open: open}})
 	must(t, replace(path, "second"))
 	f.want("second")
 
-	w := p.newWatcher(Config{Paths: []string{path}, Poll: time.Millisecond})
+	w := New(Config{Paths: []string{path}, Poll: time.Millisecond, open: open})
 	defer w.Close()
 	exhausted.Store(false)
-	wait.Until(t, "notifications are back", func() bool { return w.Wait(t.Context(), never) && w.complete })
+	wait.Until(t, "notifications are back", func() bool { return w.Wait(t.Context(), never) && w.watching })
 }
 
 // TestSlowPollingFindsSilentChanges changes what no watch covers, as another client of NFS does.
@@ -286,33 +284,9 @@ func TestSlowPollingFindsSilentChanges(t *testing.T) {
 	must(t, os.MkdirAll("a/b", 0o700), write("a/b/file", "first"))
 	must(t, os.MkdirAll("new/b", 0o700), write("new/b/file", "second"))
 
-	f := start(t, newPool(), "a/b/file", File{Config: Config{Poll: 10 * time.Millisecond}})
+	f := start(t, "a/b/file", File{Config: Config{Poll: 10 * time.Millisecond}})
 	must(t, os.Rename("a", "old"), os.Rename("new", "a"))
 	for string(f.next().Data) != "second" {
-	}
-}
-
-func TestWatchersShareOneInstance(t *testing.T) {
-	needInotify(t)
-	var opened atomic.Int32
-	p := &pool{open: func() (*fsnotify.Watcher, error) {
-		opened.Add(1)
-		return fsnotify.NewWatcher()
-	}}
-
-	path := newFile(t)
-	var all []*followed
-	for range 50 {
-		all = append(all, start(t, p, path, File{Config: Config{Poll: never}, Settle: never}))
-	}
-	p.newWatcher(Config{Paths: []string{path}}).Close() // must not end the watches of the others
-
-	must(t, replace(path, "second"))
-	for _, f := range all {
-		f.want("second")
-	}
-	if n := opened.Load(); n != 1 {
-		t.Errorf("%d instances were opened", n)
 	}
 }
 
@@ -321,7 +295,7 @@ func TestNeighboursCauseNoReads(t *testing.T) {
 	path := newFile(t)
 	state := path + ".state"
 	must(t, os.Mkdir(state, 0o700))
-	f := start(t, newPool(), path, File{Config: Config{Poll: never}, Settle: never})
+	f := start(t, path, File{Config: Config{Poll: never}, Settle: never})
 
 	for range 50 {
 		must(t, write(path+".log", "line"), replace(filepath.Join(state, "log"), "entry"))
@@ -335,28 +309,49 @@ func TestNeighboursCauseNoReads(t *testing.T) {
 
 func TestBusyDirectoryIsPolled(t *testing.T) {
 	needInotify(t)
-	p, path := newPool(), newFile(t)
-	f := start(t, p, path, File{Config: Config{Poll: never, FastPoll: time.Millisecond}})
-	n := p.acquire()
-	defer p.release()
+	path := newFile(t)
+	w := New(Config{Paths: []string{path}, Poll: never, FastPoll: time.Millisecond})
+	defer w.Close()
 
-	dir, err := filepath.EvalSymlinks(filepath.Dir(path))
-	must(t, err)
-	wait.Until(t, "the directory is no longer watched", func() bool {
-		for i := range maxNoise { // the system merges equal notifications
-			must(t, write(fmt.Sprint(path, i%2), "line"))
+	for i := 0; w.watching; i++ { // the system merges equal notifications
+		must(t, write(fmt.Sprint(path, i%2), "line"))
+		w.Wait(t.Context(), 0)
+	}
+	if !w.Wait(t.Context(), wait.Patience) || w.watching {
+		t.Error("the busy directory is not polled")
+	}
+
+	w.nextArm = time.Now()
+	if !w.Wait(t.Context(), wait.Patience) || !w.watching {
+		t.Error("notifications do not return")
+	}
+}
+
+func TestLinkIntoAnotherDirectory(t *testing.T) {
+	needInotify(t)
+	target, path := newFile(t), filepath.Join(t.TempDir(), "link")
+	must(t, os.Symlink(target, path))
+	f := start(t, path, File{Config: Config{Poll: 50 * time.Millisecond}, Settle: time.Millisecond})
+
+	for i, save := range []func(path, text string) error{write, replace, write} {
+		must(t, save(target, fmt.Sprint(i)))
+		for string(f.next().Data) != fmt.Sprint(i) { // a slow machine may show the steps
 		}
-		return !n.isWatched(dir)
-	})
+	}
+}
 
-	must(t, replace(path, "second"))
-	f.want("second")
+func TestSystemsWithKqueuePoll(t *testing.T) {
+	for goos, want := range map[string]bool{"darwin": true, "freebsd": true, "linux": false, "windows": false} {
+		if usesKqueue(goos) != want {
+			t.Errorf("%s: got %t", goos, !want)
+		}
+	}
 }
 
 func TestSubdirs(t *testing.T) {
 	needInotify(t)
 	dir := t.TempDir()
-	w := newPool().newWatcher(Config{Paths: []string{dir}, Subdirs: func(string) bool { return true }, Poll: never})
+	w := New(Config{Paths: []string{dir}, Subdirs: func(string) bool { return true }, Poll: never})
 	defer w.Close()
 
 	entry := filepath.Join(dir, "task", "entry")
@@ -381,7 +376,7 @@ func TestSubdirs(t *testing.T) {
 func TestLoopOfLinks(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	need.Symlink(t, "file", path)
-	f := start(t, newPool(), path, File{})
+	f := start(t, path, File{})
 
 	must(t, replace(path, "fixed"))
 	f.want("fixed")

@@ -3,8 +3,15 @@ package filewatch
 import (
 	"cmp"
 	"context"
-	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/fsnotify/fsnotify"
 
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -16,8 +23,10 @@ const (
 	// finished by then, and the others cause one look for many writes.
 	writePause = 20 * time.Millisecond
 
-	// maxArmRounds limits the attempts to watch paths that change meanwhile.
-	maxArmRounds = 4
+	// After maxNoise notifications about other files between two looks, a Watcher only polls, for
+	// busyTime.
+	maxNoise = 1000
+	busyTime = 20 * time.Second
 )
 
 // Config says what to watch.
@@ -37,18 +46,23 @@ type Config struct {
 
 	// NoEvents disables notifications.
 	NoEvents bool
+
+	open func() (*fsnotify.Watcher, error) // nil means fsnotify.NewWatcher
 }
 
 // Watcher says when to look at files. It is not safe for concurrent use.
 type Watcher struct {
-	cfg          Config
-	pool         *pool
-	subscription subscription
+	cfg Config
 
-	notifier *notifier         // nil while there is none
-	watches  map[string]*watch // by path
-	armedAt  time.Time
-	complete bool // all directories are watched
+	system   *fsnotify.Watcher // nil while there is none
+	watching bool              // system watches a directory
+	nextArm  time.Time         // before it, a poll does not renew the watches
+
+	// The goroutine in receiving writes these.
+	receiving sync.WaitGroup
+	wake      chan struct{} // capacity 1
+	latest    atomic.Int32  // the origin that Wait has not taken yet
+	noise     atomic.Int32  // notifications about other files since the last look
 
 	lookedAt time.Time // when Wait last returned true
 	notified bool      // a notification was the reason
@@ -57,24 +71,30 @@ type Watcher struct {
 
 // New returns a Watcher that notices all changes from now on. The caller looks at the files, calls
 // [Watcher.Wait] before each further look, and [Watcher.Close] at the end.
-func New(cfg Config) *Watcher { return shared.newWatcher(cfg) }
-
-func (p *pool) newWatcher(cfg Config) *Watcher {
+func New(cfg Config) *Watcher {
 	cfg.Poll = cmp.Or(cfg.Poll, defaultPoll)
 	cfg.FastPoll = min(cmp.Or(cfg.FastPoll, cfg.Poll), cfg.Poll)
-	cfg.NoEvents = cfg.NoEvents || p.usesKqueue() || wakeup.InVirtualTime()
+	cfg.NoEvents = cfg.NoEvents || usesKqueue(runtime.GOOS) || wakeup.InVirtualTime()
+	if cfg.open == nil {
+		cfg.open = fsnotify.NewWatcher
+	}
 
-	w := &Watcher{cfg: cfg, pool: p, lookedAt: time.Now()}
-	w.subscription.wake = make(chan struct{}, 1)
+	w := &Watcher{cfg: cfg, wake: make(chan struct{}, 1), lookedAt: time.Now()}
 	w.arm()
 	return w
+}
+
+// usesKqueue reports whether fsnotify would use kqueue, and so open every file of a watched
+// directory. Closing one drops the program's POSIX locks on it, such as SQLite's.
+func usesKqueue(goos string) bool {
+	return slices.Contains([]string{"darwin", "ios", "dragonfly", "freebsd", "netbsd", "openbsd"}, goos)
 }
 
 // Wait blocks until the files may have changed or a poll is due, and returns true. It returns false
 // if limit passes or ctx ends first.
 func (w *Watcher) Wait(ctx context.Context, limit time.Duration) bool {
 	interval := w.cfg.FastPoll
-	if w.complete {
+	if w.watching {
 		interval = w.cfg.Poll
 	}
 	untilPoll := interval - time.Since(w.lookedAt)
@@ -85,7 +105,7 @@ func (w *Watcher) Wait(ctx context.Context, limit time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-w.subscription.wake:
+	case <-w.wake:
 		w.notified = true
 	case <-timer.C:
 		if limit < untilPoll {
@@ -93,100 +113,69 @@ func (w *Watcher) Wait(ctx context.Context, limit time.Duration) bool {
 		}
 	}
 
-	if w.subscription.peek() == written && !wakeup.Sleep(ctx, writePause) {
+	if origin(w.latest.Load()) == written && !wakeup.Sleep(ctx, writePause) {
 		return false
 	}
-	w.origin = w.subscription.take()
-	if w.notified || time.Since(w.armedAt) >= w.cfg.Poll {
-		w.rearm()
+	w.origin = origin(w.latest.Swap(int32(unknown)))
+
+	switch {
+	case w.noise.Load() >= maxNoise:
+		w.Close()
+		w.nextArm = time.Now().Add(busyTime)
+	case w.notified && w.system != nil, !time.Now().Before(w.nextArm):
+		w.arm()
 	}
+	w.noise.Store(0)
 	w.lookedAt = time.Now()
 	return true
 }
 
-// rearm updates the watches, and forgets an origin that writes may have overtaken unnoticed.
-func (w *Watcher) rearm() {
-	before, wasComplete := w.watches, w.complete
-	w.arm()
-
-	gap := !wasComplete || !w.complete
-	for path, now := range w.watches {
-		// A rename may lead to other directories, which were complete before it.
-		if now.info.IsDir() && before[path] != now && (before[path] != nil || w.origin != renamed) {
-			gap = true
-		}
-	}
-	if gap && w.origin != written {
-		w.origin = unknown
-	}
-}
-
-// arm watches what the paths lead through now. What fails is left to polling.
+// arm renews the watches, which follow inodes and not names. What fails is left to polling.
 func (w *Watcher) arm() {
-	w.armedAt = time.Now()
-	if w.notifier == nil && !w.cfg.NoEvents {
-		w.notifier = w.pool.acquire()
-	}
-	if w.notifier == nil {
+	w.nextArm = time.Now().Add(w.cfg.Poll)
+	if w.cfg.NoEvents {
 		return
 	}
-
-	// A change between resolving the paths and watching them sends no notification.
-	wanted := newInterest(w.cfg)
-	for range maxArmRounds {
-		w.watchOnly(wanted)
-
-		now := newInterest(w.cfg)
-		if maps.Equal(now.entries, wanted.entries) && maps.Equal(now.dirs, wanted.dirs) {
+	if w.system == nil {
+		system, err := w.cfg.open()
+		if err != nil {
 			return
 		}
-		wanted = now
+		w.system = system
+		w.receiving.Go(func() { w.receive(system) })
 	}
-	w.complete = false
-}
 
-// watchOnly replaces all watches.
-func (w *Watcher) watchOnly(wanted interest) {
-	w.notifier.subscribe(&w.subscription, wanted)
-
-	watches := make(map[string]*watch)
-	add := func(path string) bool {
-		added := w.notifier.watch(path)
-		if added != nil {
-			watches[path] = added
+	w.watching = false
+	for _, path := range w.cfg.Paths {
+		if w.cfg.Subdirs != nil {
+			w.watching = w.addTree(path) || w.watching
+			continue
 		}
-		return added != nil
-	}
 
-	w.complete = len(wanted.dirs) > 0
-	for dir := range wanted.dirs {
-		w.complete = add(dir) && w.complete
-	}
-	for file := range wanted.files {
-		if w.cfg.Subdirs == nil {
-			add(file)
+		w.watching = w.system.Add(filepath.Dir(path)) == nil || w.watching
+		if CheckRegular(path) == nil {
+			_ = w.system.Add(path) // a write through a link or bind mount notifies another directory
 		}
 	}
-
-	w.unwatchAll()
-	w.watches = watches
 }
 
-func (w *Watcher) unwatchAll() {
-	for _, old := range w.watches {
-		w.notifier.unwatch(old)
+// addTree watches dir and the chosen subdirectories, and reports whether all are watched.
+func (w *Watcher) addTree(dir string) bool {
+	all := w.system.Add(dir) == nil
+	entries, _ := os.ReadDir(dir) // the caller finds the error when it looks
+	for _, e := range entries {
+		if e.IsDir() && w.cfg.Subdirs(e.Name()) {
+			all = w.system.Add(filepath.Join(dir, e.Name())) == nil && all
+		}
 	}
-	w.watches = nil
+	return all
 }
 
 // Close releases the watches. It blocks until no goroutine runs for this Watcher.
 func (w *Watcher) Close() {
-	if w.notifier == nil {
-		return
+	if w.system != nil {
+		_ = w.system.Close() // nothing was written
+		w.receiving.Wait()
+		w.system, w.watching = nil, false
 	}
-
-	w.notifier.unsubscribe(&w.subscription)
-	w.unwatchAll()
-	w.notifier = nil
-	w.pool.release()
 }
