@@ -219,7 +219,7 @@ func TestAgentWithTLS(t *testing.T) {
 	}
 
 	wrong := launch(t, dir, "agent", "--http", "127.0.0.1:0", "--http-cert-file", "tls.crt")
-	if code := wrong.wait(t); code != exitFailed || !strings.Contains(wrong.err.String(), "--http-key-file: tls.crt contains no private key") {
+	if code := wrong.wait(t); code != exitFailed || !strings.Contains(wrong.err.String(), "--http-key-file: tls.crt must contain the key") {
 		t.Errorf("without a key: code %d, %s", code, wrong.err)
 	}
 }

@@ -34,62 +34,48 @@ type Reader struct {
 
 // Roots returns the certificates in a file, as authorities to trust.
 func (r *Reader) Roots(path string) (*x509.CertPool, error) {
-	f, err := r.read(path)
+	text, err := r.read(path)
 	if err != nil {
 		return nil, err
 	}
-	if f.revocations != 0 {
-		return nil, fmt.Errorf("%s: line %d: kith does not check revocation lists: remove this one", path, f.revocations)
-	}
-	certificates, err := f.certificates()
+	all, err := certificates(path, text)
 	if err != nil {
 		return nil, err
 	}
 
 	roots := x509.NewCertPool()
-	for _, c := range certificates {
+	for _, c := range all {
 		roots.AddCert(c)
 	}
 	return roots, nil
 }
 
 // Pair returns a certificate with its chain and its key; Leaf is set. An empty keyPath means
-// certPath. Errors about the key alone are of type [*KeyError].
+// certPath. Errors about the key are of type [*KeyError].
 func (r *Reader) Pair(certPath, keyPath string) (*tls.Certificate, error) {
-	keyPath = cmp.Or(keyPath, certPath)
-	f, err := r.read(certPath)
+	certText, err := r.read(certPath)
 	if err != nil {
 		return nil, err
 	}
-	chain, err := f.certificates()
+	chain, err := certificates(certPath, certText)
 	if err != nil {
 		return nil, err
 	}
 
-	if keyPath != certPath {
-		if f, err = r.read(keyPath); err != nil {
+	keyText := certText
+	if keyPath = cmp.Or(keyPath, certPath); keyPath != certPath {
+		if keyText, err = r.read(keyPath); err != nil {
 			return nil, &KeyError{err}
 		}
 	}
-	key, err := f.key()
+
+	pair, err := tls.X509KeyPair(certText, keyText)
 	if err != nil {
-		return nil, &KeyError{err}
+		return nil, &KeyError{fmt.Errorf("%s must contain the key of the first certificate in %s, without a passphrase: %w",
+			keyPath, certPath, err)}
 	}
-
-	switch i := indexOfKey(chain, key); {
-	case i < 0:
-		return nil, fmt.Errorf("the certificate in %s cannot be used with the key in %s: the private key does not match it",
-			certPath, keyPath)
-	case i > 0:
-		return nil, fmt.Errorf("the chain in %s is in the wrong order: the key belongs to certificate %d of %d; "+
-			"put that one first, followed by its issuers", certPath, i+1, len(chain))
-	}
-
-	pair := &tls.Certificate{Leaf: chain[0], PrivateKey: key}
-	for _, c := range chain {
-		pair.Certificate = append(pair.Certificate, c.Raw)
-	}
-	return pair, nil
+	pair.Leaf = chain[0]
+	return &pair, nil
 }
 
 // KeyError says why there is no usable private key in a file.
@@ -104,12 +90,13 @@ func (e *KeyError) Error() string { return e.Err.Error() }
 // Unwrap returns e.Err.
 func (e *KeyError) Unwrap() error { return e.Err }
 
-func (r *Reader) read(path string) (*file, error) {
+// read returns the decoded text of a file.
+func (r *Reader) read(path string) ([]byte, error) {
 	r.mu.Lock()
 	data, known := r.pipes[path]
 	r.mu.Unlock()
 	if known {
-		return parse(path, data)
+		return decode(path, data)
 	}
 
 	data, pipe, err := readFile(path)
@@ -125,7 +112,7 @@ func (r *Reader) read(path string) (*file, error) {
 		r.pipes[path] = data
 		r.mu.Unlock()
 	}
-	return parse(path, data)
+	return decode(path, data)
 }
 
 func readFile(path string) (data []byte, pipe bool, err error) {

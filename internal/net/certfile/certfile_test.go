@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,41 +83,34 @@ func TestSavedForms(t *testing.T) {
 func TestUnusableCertificates(t *testing.T) {
 	cert, key := certs.New(t, time.Now())
 	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
-	second := fmt.Sprint("line ", strings.Count(cert, "\n")+1)
-	const pkcs7 = "\x30\x80" + pkcs7Start + "\x02"
+	const damaged, notPEM = "damaged or incomplete", "in PEM format"
 
 	for _, tt := range []struct{ text, want string }{
-		{"", "no certificate in PEM format"},
-		{key, "only a private key"},
-		{armor("CERTIFICATE REQUEST", "x"), "only a block of the type CERTIFICATE REQUEST"},
-
-		{der(cert), "a certificate in DER"},
-		{der(key), "a private key in DER"},
-		{der(cert)[:100], "seems to be DER"},
-		{"\x30\x82\x04\x00\x02\x01\x03\x30\x82", "PKCS #12"},
-		{"\x30\x80\x02\x01\x03\x30\x80\x06", "PKCS #12"},
-		{pkcs7, "PKCS #7"},
-		{armor("PKCS7", pkcs7), "PKCS #7"},
-		{armor("CERTIFICATE", pkcs7), "PKCS #7"},
-		{"\xfe\xed\xfe\xed\x00\x00\x00\x02", "Java key store"},
-		{encode(cert), "base64 -d"},
-		{encode(der(cert)), "without the lines"},
-		{strings.ReplaceAll(cert, "\n", `\n`), "in place of line ends"},
+		{"", notPEM},
+		{key, notPEM},
+		{armor("CERTIFICATE REQUEST", "x"), notPEM},
+		{der(cert), notPEM},
+		{der(key), notPEM},
+		{encode(cert), notPEM},
+		{encode(der(cert)), notPEM},
+		{armor("PKCS7", "x"), "PKCS7 is not supported"},
+		{strings.ReplaceAll(cert, "\n", `\n`), damaged},
 
 		// A good certificate does not hide a bad one.
-		{cert + cert[:100], second + " begins a PEM block that is incomplete"},
-		{cert + cert[:14], second + " begins a PEM block that is incomplete"},
-		{cert[:100] + "\n" + cert, "line 1 begins a PEM block that is incomplete"},
-		{cert + cert[40:], "no BEGIN line"},
-		{cert + "#" + cert, "no BEGIN line"},
-		{cert + cert[1:], second + " is damaged"},
-		{cert + strings.ReplaceAll(cert, "-----", "——-"), second + " is damaged"},
-		{cert + "> " + cert, second + " has text before"},
-		{cert + cert[:40] + "!" + cert[41:], second + ": the PEM block is damaged"},
-		{cert + armor("CERTIFICATE", der(cert)[:90]), second + ": the certificate is damaged"},
-		{cert + armor("TRUSTED CERTIFICATE", der(cert)), second + ": a TRUSTED CERTIFICATE"},
+		{cert + cert[:100], damaged},
+		{cert + cert[:14], damaged},
+		{cert[:100] + "\n" + cert, damaged},
+		{cert + cert[40:], damaged},
+		{cert + "#" + cert, damaged},
+		{cert + cert[1:], damaged},
+		{cert + strings.ReplaceAll(cert, "-----", "——-"), damaged},
+		{cert + "> " + strings.ReplaceAll(cert, "\n", "\n> "), damaged},
+		{cert + cert[:40] + "!" + cert[41:], damaged},
+		{cert + armor("CERTIFICATE", der(cert)[:90]), "certificate 2: x509"},
+		{cert + armor("TRUSTED CERTIFICATE", der(cert)), "TRUSTED CERTIFICATE is not supported"},
 		{cert + armor("CERTIFICAT", der(cert)), "CERTIFICAT is not supported"},
-		{cert + der(cert), "binary"},
+		{cert + armor("X509 CRL", "x"), "X509 CRL is not supported"},
+		{cert + der(cert), notPEM},
 	} {
 		path := save(t, tt.text)
 		_, ofRoots := new(Reader).Roots(path)
@@ -127,10 +121,6 @@ func TestUnusableCertificates(t *testing.T) {
 			}
 		}
 	}
-
-	if _, err := new(Reader).Roots(save(t, cert+armor("X509 CRL", "x"))); !strings.Contains(fmt.Sprint(err), "revocation") {
-		t.Errorf("with a revocation list: %v", err)
-	}
 }
 
 func TestUnusablePairs(t *testing.T) {
@@ -139,23 +129,17 @@ func TestUnusablePairs(t *testing.T) {
 	ec, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	ecDER, _ := x509.MarshalECPrivateKey(ec)
 
-	for _, tt := range []struct {
-		cert, key, want string
-		aboutKey        bool
-	}{
-		{other + cert, key, "wrong order: the key belongs to certificate 2 of 2", false},
-		{cert, otherKey, "does not match", false},
-		{cert, armor("EC PRIVATE KEY", string(ecDER)), "does not match", false},
-		{cert, cert, "no private key in PEM format, only a certificate", true},
-		{cert, key + otherKey, "two private keys", true},
-		{cert, der(key), "a private key in DER", true},
-		{cert, armor("ENCRYPTED PRIVATE KEY", "x"), "passphrase", true},
-		{cert, strings.Replace(key, "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1), "passphrase", true},
-		{cert, armor("OPENSSH PRIVATE KEY", "x"), "SSH", true},
-		{cert, armor("PRIVATE KEY", der(key)[:30]), "damaged", true},
+	for _, tt := range []struct{ cert, key, want string }{
+		{other + cert, key, "the key of the first certificate"},
+		{cert, otherKey, "does not match"},
+		{cert, armor("EC PRIVATE KEY", string(ecDER)), "does not match"},
+		{cert, cert, "a certificate rather than a key"},
+		{cert, der(key), "PEM"},
+		{cert, armor("ENCRYPTED PRIVATE KEY", "x"), "passphrase"},
+		{cert, armor("PRIVATE KEY", der(key)[:30]), "failed to parse"},
 	} {
 		_, err := new(Reader).Pair(save(t, tt.cert), save(t, tt.key))
-		if _, aboutKey := errors.AsType[*KeyError](err); !strings.Contains(fmt.Sprint(err), tt.want) || aboutKey != tt.aboutKey {
+		if _, aboutKey := errors.AsType[*KeyError](err); !strings.Contains(fmt.Sprint(err), tt.want) || !aboutKey {
 			t.Errorf("got %v (%T), want %s", err, err, tt.want)
 		}
 	}
@@ -196,19 +180,16 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("\x30\x84\x00\x00\x00\x02\x02\x01"))
 
 	f.Fuzz(func(t *testing.T, data []byte) {
-		got, err := parse("file", data)
+		text, err := decode("file", data)
 		if err != nil || strings.ContainsAny(string(data), "#\x00") {
 			return
 		}
 
-		found := 0
-		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-			if block.Type == "CERTIFICATE" {
-				found++
-			}
+		certs := func(text []byte) int {
+			return len(slices.DeleteFunc(blocks(text), func(b *pem.Block) bool { return b.Type != "CERTIFICATE" }))
 		}
-		if len(got.certs) < found {
-			t.Errorf("%d of %d certificates", len(got.certs), found)
+		if got, want := certs(text), certs(data); got < want {
+			t.Errorf("%d of %d certificates", got, want)
 		}
 	})
 }
