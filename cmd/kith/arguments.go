@@ -9,8 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/kith-go/kith/internal/flagvalue"
 )
 
 // kith accepts flags more freely than cobra does; "kith help flags" has the rules.
@@ -99,7 +97,7 @@ func flagError(_ *cobra.Command, err error) error {
 			return fmt.Errorf(`%s is not a flag: if it is an argument, put "--" before it`, arg)
 		}
 	}
-	return flagvalue.Explain(err)
+	return err
 }
 
 // kindArgs accepts "lock NAME" and "group NAME".

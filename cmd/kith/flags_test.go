@@ -31,7 +31,7 @@ func TestFlagValues(t *testing.T) {
 	cli(t, "agent", "--join", ", ").want(t, exitUsage, "no items")
 	cli(t, "agent", "--join", "127.0.0.1:1", "--join", "", "--standalone").want(t, exitFailed, "--standalone: must not be set if --join is")
 	cli(t, "agent", "--crontab", "flags_test.go", "--crontab", "flags.go").want(t, exitUsage, "one crontab")
-	cli(t, "status", "--json=yes").want(t, exitUsage, "give true or false")
+	cli(t, "status", "--json=yes").want(t, exitUsage, `invalid argument "yes" for "--json"`)
 }
 
 func TestListOfAgents(t *testing.T) {

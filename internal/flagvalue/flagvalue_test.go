@@ -32,14 +32,6 @@ func TestFlags(t *testing.T) {
 		{"pairs", []string{"a=1, b = 2", "c=3,4", `"d=5,6"`}, `map["a":"1" "b":"2" "c":"3,4" "d":"5,6"]`},
 		{"pairs", []string{"a=1", "a=2"}, `map["a":"2"]`},
 		{"pairs", []string{"a"}, "give KEY=VALUE"},
-
-		{"int", []string{"1.5"}, `"1.5" for "--int" flag: give a whole number`},
-		{"int", []string{"99999999999999999999"}, "out of range"},
-		{"uint", []string{"-1"}, "not negative"},
-		{"uint", []string{""}, "not negative"},
-		{"uint", []string{"65536"}, "out of range"},
-		{"float", []string{"1,5"}, "give a number"},
-		{"bool", []string{"yes"}, "give true or false"},
 	} {
 		var (
 			items  []string
@@ -51,10 +43,6 @@ func TestFlags(t *testing.T) {
 		f.Var(AllowList(&items), "allow", "")
 		f.Var(Joined(&joined), "joined", "")
 		f.Var(Pairs(&pairs), "pairs", "")
-		f.Int("int", 0, "")
-		f.Uint16("uint", 0, "")
-		f.Float64("float", 0, "")
-		f.Bool("bool", false, "")
 
 		var args []string
 		for _, value := range tt.values {
@@ -62,7 +50,7 @@ func TestFlags(t *testing.T) {
 		}
 
 		var got string
-		switch err := Explain(f.Parse(args)); {
+		switch err := f.Parse(args); {
 		case err != nil:
 			got = err.Error()
 		case tt.flag == "joined":
