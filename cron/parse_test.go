@@ -69,7 +69,6 @@ func TestSavedForms(t *testing.T) {
 		"no last line end":        strings.TrimSuffix(sample, "\n"),
 		"UTF-16 of Notepad":       inUTF16("\ufeff"+replace("\n", "\r\n"), binary.LittleEndian),
 		"UTF-16, big-endian":      inUTF16("\ufeff"+sample, binary.BigEndian),
-		"UTF-16 without a mark":   inUTF16(sample, binary.LittleEndian),
 		"Latin-1 in a comment":    replace("für das Büro", "f\xfcr das B\xfcro"),
 		"two files in one":        replace("CRON_TZ", "\ufeffCRON_TZ"),
 		"tabs":                    replace(" ", "\t"),
@@ -96,7 +95,7 @@ func TestSavedForms(t *testing.T) {
 }
 
 func TestUnreadableFiles(t *testing.T) {
-	if _, err := readSaved(t, "\x1f\x8b\x08\x00"); err == nil || !strings.Contains(err.Error(), "gzip") {
+	if _, err := readSaved(t, "\x1f\x8b\x08\x00"); err == nil || !strings.Contains(err.Error(), "plain text") {
 		t.Errorf("a compressed file: %v", err)
 	}
 

@@ -180,15 +180,14 @@ func savedForms(text string) map[string]string {
 	}
 
 	return map[string]string{
-		"CR LF":               windows,
-		"CR":                  strings.ReplaceAll(text, "\n", "\r"),
-		"BOM":                 "\ufeff" + windows,
-		"UTF-16LE":            wide(binary.LittleEndian, "\ufeff"+windows),
-		"UTF-16BE":            wide(binary.BigEndian, "\ufeff"+text),
-		"UTF-16 without mark": wide(binary.LittleEndian, text),
-		"no last line end":    strings.TrimSpace(text),
-		"surrounding space":   "\n \n" + strings.ReplaceAll(text, "\n", " \n") + "\n\n",
-		"Latin-1 comment":     "# f\xfcr Tests\n" + text,
+		"CR LF":             windows,
+		"CR":                strings.ReplaceAll(text, "\n", "\r"),
+		"BOM":               "\ufeff" + windows,
+		"UTF-16LE":          wide(binary.LittleEndian, "\ufeff"+windows),
+		"UTF-16BE":          wide(binary.BigEndian, "\ufeff"+text),
+		"no last line end":  strings.TrimSpace(text),
+		"surrounding space": "\n \n" + strings.ReplaceAll(text, "\n", " \n") + "\n\n",
+		"Latin-1 comment":   "# f\xfcr Tests\n" + text,
 	}
 }
 

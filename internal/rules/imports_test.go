@@ -29,6 +29,7 @@ var onlyIn = map[string]string{
 	"github.com/redis/":        "gateway/redis",
 	"github.com/prometheus/":   "metrics",
 	"golang.org/x/crypto":      "transport/zmtp",
+	"golang.org/x/text":        "internal/storage/textfile",
 
 	"github.com/netresearch/go-cron": "cron",
 }

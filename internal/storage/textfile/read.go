@@ -1,5 +1,5 @@
-// Package textfile reads text as people save it: with or without a byte order mark, in UTF-8 or
-// UTF-16, with the line ends of any system.
+// Package textfile reads text as people save it: in UTF-8, or in UTF-16 with a byte order mark,
+// and with the line ends of any system.
 //
 // [ReadFile], [Read] and [Decode] return UTF-8 with "\n" as line end. Lines keep their numbers, so
 // space around the text is still there: [Lines] and [Trim] remove it. [CheckJSON] finds what

@@ -33,14 +33,13 @@ func TestDecode(t *testing.T) {
 		{name: "mixed line ends", data: "a\r\nb\rc\nd\r\r\ne\r\rf", want: "a\nb\nc\nd\ne\n\nf"},
 		{name: "DOS end of file", data: "a\r\n\x1a", want: "a\n"},
 		{name: "Latin-1", data: "a\r\ncaf\xe9", want: "a\ncaf\xe9", err: "line 2, column 4: the text is not UTF-8"},
-		{name: "UTF-16 cut off", data: "\xff\xfea\x00\n\x00b", err: "line 2, column 1: the UTF-16 text is cut off"},
-		{name: "lone surrogate", data: "\xff\xfe\x00\xd8a\x00", err: "UTF-16"},
-		{name: "UTF-16 appended to UTF-8", data: "ab\nc\x00d\x00", err: "line 2, column 2: a NUL byte"},
-		{name: "stray NUL", data: "a\x00" + strings.Repeat("b", 40), err: "a NUL byte"},
-		{name: "zeros", data: "\x00\x00\x00\x00", err: "a NUL byte"},
-		{name: "UTF-32", data: "\xff\xfe\x00\x00a\x00\x00\x00", err: "UTF-32"},
-		{name: "gzip", data: "\x1f\x8b\x08", err: "gzip"},
-		{name: "rich text", data: `{\rtf1\ansi`, err: "RTF"},
+		{name: "replacement character", data: "\ufffd", want: "\ufffd"},
+		{name: "UTF-16 cut off", data: "\xff\xfea\x00\n\x00b", err: "line 2, column 1: the text is not UTF-8"},
+		{name: "lone surrogate", data: "\xff\xfe\x00\xd8a\x00", err: "line 1, column 1: the text is not UTF-8"},
+		{name: "UTF-16 appended to UTF-8", data: "ab\nc\x00d\x00", err: "line 2, column 2: the text is not UTF-8"},
+		{name: "UTF-16 without a mark", data: "a\x00b\x00", err: "save the file as UTF-8"},
+		{name: "UTF-32", data: "\xff\xfe\x00\x00a\x00\x00\x00", err: "save the file as UTF-8"},
+		{name: "gzip", data: "\x1f\x8b\x08\x00", err: "plain text"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			text, err := textfile.Decode([]byte(c.data))

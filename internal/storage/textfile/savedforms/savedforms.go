@@ -28,8 +28,6 @@ func All(text string) []Form {
 		{"UTF-8 with mark", []byte(mark + crlf)},
 		{"UTF-16LE with mark", encode(mark+crlf, binary.LittleEndian)},
 		{"UTF-16BE with mark", encode(mark+text, binary.BigEndian)},
-		{"UTF-16LE", encode(crlf, binary.LittleEndian)},
-		{"UTF-16BE", encode(text, binary.BigEndian)},
 	}
 }
 
