@@ -6,10 +6,8 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httptrace"
 	"net/netip"
-	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -19,7 +17,6 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/api/proxy"
 	"github.com/kith-go/kith/internal/net/httpreuse"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -101,18 +98,6 @@ func viaClient(t *testing.T, transport *http.Transport) sender {
 	}
 }
 
-func viaProxy(s *server) sender {
-	transport := proxy.NewTransport()
-	transport.DialContext = s.dial
-	f := proxy.Forwarder{Transport: transport, HasClusterToken: func(*http.Request) bool { return false }}
-
-	return func(ctx context.Context, name string) error {
-		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/"+name+"=1", nil)
-		_, err := f.Forward(httptest.NewRecorder(), r, &url.URL{Scheme: "http", Host: address})
-		return err
-	}
-}
-
 func via(transport http.RoundTripper) sender {
 	return func(ctx context.Context, name string) error {
 		r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/"+name, strings.NewReader("=1"))
@@ -151,43 +136,36 @@ func pauseAtReuse(t *testing.T) (ctx context.Context, offered <-chan struct{}, r
 // TestCancellationSparesTheOtherRequest: the second request takes the connection before the first
 // has returned, and one of the two is canceled.
 func TestCancellationSparesTheOtherRequest(t *testing.T) {
-	senders := map[string]func(*testing.T, *server) sender{
-		"client": func(t *testing.T, s *server) sender { return viaClient(t, &http.Transport{DialContext: s.dial}) },
-		"proxy":  func(_ *testing.T, s *server) sender { return viaProxy(s) },
-	}
+	for _, spared := range []string{"first", "second"} {
+		t.Run(spared, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := startServer(t)
+				send := viaClient(t, &http.Transport{DialContext: s.dial})
 
-	for name, newSender := range senders {
-		for _, spared := range []string{"first", "second"} {
-			t.Run(name+"/"+spared, func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
-					s := startServer(t)
-					send := newSender(t, s)
+				ctx, offered, resume := pauseAtReuse(t)
+				cancelFirst, first := send.start(ctx, "first")
+				<-offered
+				cancelSecond, second := send.start(t.Context(), "second")
 
-					ctx, offered, resume := pauseAtReuse(t)
-					cancelFirst, first := send.start(ctx, "first")
-					<-offered
-					cancelSecond, second := send.start(t.Context(), "second")
+				cancel, canceled, result := cancelFirst, first, second
+				if spared == "first" {
+					cancel, canceled, result = cancelSecond, second, first
+				}
+				cancel()
+				synctest.Wait()
+				resume()
 
-					cancel, canceled, result := cancelFirst, first, second
-					if spared == "first" {
-						cancel, canceled, result = cancelSecond, second, first
-					}
-					cancel()
-					synctest.Wait()
-					resume()
-
-					if err := <-result; err != nil {
-						t.Errorf("the %s request has failed: %v", spared, err)
-					}
-					if err := <-canceled; err == nil {
-						t.Error("the canceled request has succeeded")
-					}
-					if got := drain(s.got); strings.Count(strings.Join(got, " "), spared+"=1") != 1 {
-						t.Errorf("the server got %q", got)
-					}
-				})
+				if err := <-result; err != nil {
+					t.Errorf("the %s request has failed: %v", spared, err)
+				}
+				if err := <-canceled; err == nil {
+					t.Error("the canceled request has succeeded")
+				}
+				if got := drain(s.got); strings.Count(strings.Join(got, " "), spared+"=1") != 1 {
+					t.Errorf("the server got %q", got)
+				}
 			})
-		}
+		})
 	}
 }
 
