@@ -78,7 +78,13 @@ func TestNestedTagsRequireRootTag(t *testing.T) {
 	r.prints("git rev-parse --short=8 contrib/side/v0.12.0^", release)
 	r.prints("git diff --name-only v0.12.0 contrib/side/v0.12.0", "contrib/side/go.mod")
 	r.prints("git show contrib/side/v0.12.0:contrib/side/go.mod", "require github.com/kith-go/kith v0.12.0")
-	r.prints("git status --short; git branch --contains contrib/side/v0.12.0", "")
+
+	// Later commits of main must sort above the nested tags. A second run changes nothing.
+	r.prints("git branch --format='%(refname:short)' --contains contrib/side/v0.12.0", "main")
+	r.prints("git status --short; git diff v0.12.0 HEAD", "")
+	merged := r.run(0, "git rev-parse HEAD")
+	r.run(0, tags)
+	r.prints("git rev-parse HEAD", merged)
 
 	// Another maintainer gets the same tags later.
 	want := r.run(0, list)
