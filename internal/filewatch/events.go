@@ -1,8 +1,6 @@
 package filewatch
 
 import (
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -57,7 +55,7 @@ func (c Config) classify(event fsnotify.Event) (how origin, matters bool) {
 		return unknown, event.Op != fsnotify.Write
 	case isFile && event.Has(fsnotify.Write):
 		return written, true
-	case hasOldName(event) && (isFile || isLink(name) && slices.ContainsFunc(c.Paths, isLink)): // Kubernetes swaps the link ..data
+	case hasOldName(event) && (isFile || c.leadsThrough(name)): // Kubernetes swaps the link ..data
 		return renamed, true
 	case isFile && event.Has(fsnotify.Create):
 		return created, true
@@ -72,7 +70,13 @@ func hasOldName(event fsnotify.Event) bool {
 	return event.Has(fsnotify.Create) && strings.HasPrefix(event.String(), plain.String()+" ")
 }
 
-func isLink(path string) bool {
-	info, err := os.Lstat(path)
-	return err == nil && info.Mode().Type() == fs.ModeSymlink
+// leadsThrough reports whether a path resolves to the same place as name, or to one below it.
+func (c Config) leadsThrough(name string) bool {
+	const slash = string(filepath.Separator)
+
+	place, err := filepath.EvalSymlinks(name)
+	return err == nil && slices.ContainsFunc(c.Paths, func(path string) bool {
+		file, err := filepath.EvalSymlinks(path)
+		return err == nil && strings.HasPrefix(file+slash, place+slash)
+	})
 }

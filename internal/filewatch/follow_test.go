@@ -233,6 +233,33 @@ func TestHalfWrittenFileIsNotDelivered(t *testing.T) {
 	}
 }
 
+func TestOtherLinkDoesNotEndTheWait(t *testing.T) {
+	needInotify(t)
+	t.Chdir(t.TempDir())
+	must(t, write("target", "first"), write("other", ""), os.Symlink("target", "file"))
+	f := start(t, "file", File{Config: Config{Poll: 10 * time.Millisecond}, Settle: never})
+
+	must(t, write("target", "half"))
+	f.waitUntilRead("half")
+	must(t, os.Symlink("other", "link.new"), os.Rename("link.new", "link"))
+	time.Sleep(4 * createDelay)
+
+	must(t, replace("target", "whole"))
+	f.want("whole")
+}
+
+// Writes go unnoticed once the watches of a busy directory are released.
+func TestNewFileInBusyDirectoryMustSettle(t *testing.T) {
+	w := New(Config{Paths: []string{newFile(t)}, Poll: time.Millisecond})
+	defer w.Close()
+
+	w.latest.Store(int32(created))
+	w.noise.Store(maxNoise)
+	if w.Wait(t.Context(), never); w.origin == created {
+		t.Error("the file counts as complete")
+	}
+}
+
 // TestVirtualTime: a bubble polls, at exact times, and content must stay the same for Settle.
 func TestVirtualTime(t *testing.T) {
 	if wakeup.InVirtualTime() {

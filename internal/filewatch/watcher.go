@@ -122,6 +122,7 @@ func (w *Watcher) Wait(ctx context.Context, limit time.Duration) bool {
 	case w.noise.Load() >= maxNoise:
 		w.Close()
 		w.nextArm = time.Now().Add(busyTime)
+		w.origin = written // further writes go unnoticed
 	case w.notified && w.system != nil, !time.Now().Before(w.nextArm):
 		w.arm()
 	}
