@@ -6,6 +6,7 @@
 package certfile
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -37,6 +38,9 @@ func (r *Reader) Roots(path string) (*x509.CertPool, error) {
 	text, err := r.read(path)
 	if err != nil {
 		return nil, err
+	}
+	if bytes.Contains(text, []byte("-----BEGIN X509 CRL-----")) {
+		return nil, fmt.Errorf("%s: kith does not check revocation lists: remove the block X509 CRL", path)
 	}
 	all, err := certificates(path, text)
 	if err != nil {

@@ -67,6 +67,7 @@ func TestSavedForms(t *testing.T) {
 		"in one line":          strings.ReplaceAll(all, "\n", " "),
 		"blank lines":          strings.ReplaceAll(all, "\n", "\n\n"),
 		"output of openssl":    "0 s:CN=Z\xfcrich\n" + leaf + "---\nBag Attributes\n" + issuer + key,
+		"hyphens in a name":    "subject=CN = BACK-END CA\n" + leaf + "--- END of the leaf\n" + issuer + key,
 		"parameters":           armor("EC PARAMETERS", "x") + all + armor("DH PARAMETERS", "x"),
 		"one is commented out": "#" + strings.ReplaceAll(leaf, "\n", "\n#") + "\n" + all,
 	} {
@@ -99,6 +100,7 @@ func TestUnusableCertificates(t *testing.T) {
 		// A good certificate does not hide a bad one.
 		{cert + cert[:100], damaged},
 		{cert + cert[:14], damaged},
+		{cert + cert[:7], damaged},
 		{cert[:100] + "\n" + cert, damaged},
 		{cert + cert[40:], damaged},
 		{cert + "#" + cert, damaged},
@@ -109,7 +111,6 @@ func TestUnusableCertificates(t *testing.T) {
 		{cert + armor("CERTIFICATE", der(cert)[:90]), "certificate 2: x509"},
 		{cert + armor("TRUSTED CERTIFICATE", der(cert)), "TRUSTED CERTIFICATE is not supported"},
 		{cert + armor("CERTIFICAT", der(cert)), "CERTIFICAT is not supported"},
-		{cert + armor("X509 CRL", "x"), "X509 CRL is not supported"},
 		{cert + der(cert), notPEM},
 	} {
 		path := save(t, tt.text)
@@ -120,6 +121,19 @@ func TestUnusableCertificates(t *testing.T) {
 				t.Errorf("got %v, want %s", err, tt.want)
 			}
 		}
+	}
+}
+
+// A revocation list would affect only whom TLS trusts.
+func TestRevocationList(t *testing.T) {
+	cert, key := certs.New(t, time.Now())
+	path := save(t, cert+armor("X509 CRL", "x")+key)
+
+	if _, err := new(Reader).Roots(path); !strings.Contains(fmt.Sprint(err), "revocation") {
+		t.Errorf("Roots: %v", err)
+	}
+	if _, err := new(Reader).Pair(path, ""); err != nil {
+		t.Errorf("Pair: %v", err)
 	}
 }
 

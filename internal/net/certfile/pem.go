@@ -6,13 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
-// marker finds the first and the last line of a block, also if their hyphens are damaged.
-var marker = regexp.MustCompile(`\p{Pd}+ ?(?:BEGIN|END) [^\n\p{Pd}]*\p{Pd}{0,5}`)
+// marker finds the first and the last line of a block, also if their hyphens are damaged or the first
+// line is cut off.
+var marker = regexp.MustCompile(`\p{Pd}+ ?(?:BEGIN|END) [A-Z0-9 #.]*\p{Pd}{1,5}|-----B[A-Z ]*\n`)
 
 // decode returns the text of a file as package pem needs it: without comments, and with each marker
 // on a line of its own. That undoes indentation, and files that cat has joined.
@@ -29,10 +31,15 @@ func decode(path string, data []byte) ([]byte, error) {
 			lines = append(append(lines, line...), '\n')
 		}
 	}
-	lines = marker.ReplaceAll(lines, []byte("\n$0\n"))
+
+	markers := 0
+	lines = marker.ReplaceAllFunc(lines, func(found []byte) []byte {
+		markers++
+		return fmt.Appendf(nil, "\n%s\n", found)
+	})
 
 	// Package pem skips a damaged block silently.
-	if len(marker.FindAllIndex(lines, -1)) != 2*len(blocks(lines)) {
+	if markers != 2*len(blocks(lines)) {
 		return nil, fmt.Errorf("%s has a PEM block that is damaged or incomplete", path)
 	}
 	return lines, nil
@@ -45,8 +52,8 @@ func blocks(text []byte) (all []*pem.Block) {
 	return all
 }
 
-// certificates returns the certificates in a decoded text, at least one. It refuses blocks that
-// should affect whom TLS trusts but would be ignored, such as revocation lists.
+// certificates returns the certificates in a decoded text, at least one. It refuses unknown blocks,
+// which may be certificates that TLS would ignore.
 func certificates(path string, text []byte) (all []*x509.Certificate, err error) {
 	for _, block := range blocks(text) {
 		switch kind := block.Type[strings.LastIndexByte(block.Type, ' ')+1:]; {
@@ -56,7 +63,7 @@ func certificates(path string, text []byte) (all []*x509.Certificate, err error)
 				return nil, fmt.Errorf("%s: certificate %d: %w", path, len(all)+1, err)
 			}
 			all = append(all, c)
-		case kind != "KEY" && kind != "PARAMETERS" && kind != "REQUEST":
+		case !slices.Contains([]string{"KEY", "PARAMETERS", "REQUEST", "CRL"}, kind):
 			return nil, fmt.Errorf("%s: a PEM block of the type %.40s is not supported", path, block.Type)
 		}
 	}
