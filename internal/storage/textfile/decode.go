@@ -9,8 +9,8 @@ import (
 )
 
 // Decode converts saved text to UTF-8 with "\n" as line end and no byte order mark. It accepts
-// UTF-8, UTF-16 with a byte order mark, and the line ends LF, CR LF and CR. It does not modify data.
-// Errors are of type [*Error].
+// UTF-8, UTF-16 with a byte order mark, and the line ends LF, CR LF and CR. It does not modify data,
+// but the result may share its memory. Errors are of type [*Error].
 //
 // Text with bytes that are not UTF-8, as in Latin-1, gives an error that matches [ErrNotUTF8]. In
 // that case alone the text is returned too, with those bytes unchanged, so that a caller can
@@ -18,13 +18,16 @@ import (
 func Decode(data []byte) ([]byte, error) {
 	const problem, hint = "the text is not UTF-8", "save the file as UTF-8 plain text"
 
-	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // never fails
+	text, isUTF8 := data, utf8.Valid(data)
+	if !isUTF8 {
+		text, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), data) // never fails
+	}
 	text = normalize(text)
 
 	if at := bytes.IndexByte(text, 0); at >= 0 {
 		return nil, errorAt(text, at, problem, hint, nil)
 	}
-	if utf8.Valid(data) {
+	if isUTF8 {
 		return text, nil
 	}
 
@@ -38,8 +41,8 @@ func Decode(data []byte) ([]byte, error) {
 	}
 }
 
-// normalize converts line ends, and removes repeated byte order marks at the start and the
-// end-of-file character of DOS at the end.
+// normalize converts line ends, and removes byte order marks at the start and the end-of-file
+// character of DOS at the end.
 func normalize(text []byte) []byte {
 	text = bytes.TrimLeft(text, "\ufeff")
 	text = bytes.TrimRight(text, "\x1a")

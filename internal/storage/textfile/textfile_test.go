@@ -25,6 +25,14 @@ func TestDecodeSavedForms(t *testing.T) {
 	}
 }
 
+// The export of a journal can have 1 GiB.
+func TestDecodeDoesNotCopyPlainText(t *testing.T) {
+	data := []byte("plain\n")
+	if text, err := textfile.Decode(data); err != nil || &text[0] != &data[0] {
+		t.Errorf("got a copy, %v", err)
+	}
+}
+
 func TestDecode(t *testing.T) {
 	for _, c := range []struct{ name, data, want, err string }{
 		{name: "empty"},
