@@ -1,5 +1,4 @@
-// Package flagvalue has the values of flags that the commands share: lists as people type them, and
-// errors for values that do not parse.
+// Package flagvalue has the values of flags that the commands share: lists as people type them.
 //
 // All lists follow the same rules. Commas and line ends separate the items, space around them is
 // ignored, an item in double quotes may contain commas, and a repeated flag adds to the list.
