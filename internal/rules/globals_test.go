@@ -23,10 +23,6 @@ var testHooks = []string{
 	"httpapi/openapi.go: openAPI",                   // embedded
 }
 
-// sharedOnPurpose lists variables that hold a resource of the system which is too scarce for each node
-// to have its own.
-var sharedOnPurpose = []string{"internal/filewatch/notifier.go: shared"}
-
 // mutableGlobals returns the package-level variables of file that can hold state: all but error
 // sentinels, non-empty tables, regular expressions and the like.
 func mutableGlobals(file *ast.File) (found []string) {
@@ -155,7 +151,7 @@ func TestNoGlobalState(t *testing.T) {
 			return
 		}
 		for _, name := range mutableGlobals(file) {
-			if id := path + ": " + name; !slices.Contains(testHooks, id) && !slices.Contains(sharedOnPurpose, id) {
+			if !slices.Contains(testHooks, path+": "+name) {
 				t.Errorf("%s: the package-level variable %s can hold state", path, name)
 			}
 		}
