@@ -7,6 +7,7 @@ import (
 
 // TestPackedAsRedis compares with the library that Cerbas used: cmsgpack of the Redis server.
 func TestPackedAsRedis(t *testing.T) {
+	const head = "\x82\xa6status\xa2ok\xa4data"
 	s := startRedis(t)
 	for _, value := range []string{
 		`null`, `true`, `false`, `""`, `"ä \" \u0000 \n"`, `{"a":[1,{"b":null}]}`, `[]`,
@@ -21,16 +22,16 @@ func TestPackedAsRedis(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := appendPacked([]byte{0x91}, []byte(value)); err != nil || string(got) != want {
-			t.Errorf("%.40s: got %.80x, want %.80x; %v", value, got, want, err)
+		if got := packReply("ok", []byte("["+value+"]")); string(got) != head+want {
+			t.Errorf("%.40s: got %.80x, want %.80x", value, got, head+want)
 		}
 	}
 	for value, want := range map[string]string{
 		`{}`: "\x80", `{"b":1,"a":2}`: "\x82\xa1a\x02\xa1b\x01",
 		`9007199254740993`: "\xcf\x00\x20\x00\x00\x00\x00\x00\x01", `18446744073709551615`: "\xcf" + strings.Repeat("\xff", 8),
 	} {
-		if got, err := appendPacked(nil, []byte(value)); err != nil || string(got) != want {
-			t.Errorf("%s: got %x, want %x; %v", value, got, want, err)
+		if got := packReply("ok", []byte(value)); string(got) != head+want {
+			t.Errorf("%s: got %x, want %x", value, got, head+want)
 		}
 	}
 }

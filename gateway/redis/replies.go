@@ -60,8 +60,7 @@ func (r *reply) encode(data []byte, err error) {
 		status, data = "error", encodeString(err.Error())
 	}
 	r.json = slices.Concat([]byte(`{"status":"`+status+`","data":`), data, []byte("}"))
-	r.packed = appendString(appendString(appendString([]byte{0x82}, "status"), status), "data")
-	r.packed, _ = appendPacked(r.packed, data) // data is valid
+	r.packed = packReply(status, data)
 }
 
 func (r *reply) size() int { return len(r.json) + len(r.packed) + replyOverhead }

@@ -19,7 +19,6 @@ const supervise = "internal/supervise"
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{
-	"github.com/hashicorp/":    "membership",
 	"github.com/spf13/cobra":   "cmd/kith",
 	"go.etcd.io/raft":          "internal/raft/consensus",
 	"github.com/tidwall/btree": "internal/raft/state",
@@ -31,7 +30,9 @@ var onlyIn = map[string]string{
 	"golang.org/x/crypto":      "transport/zmtp",
 	"golang.org/x/text":        "internal/storage/textfile",
 
-	"github.com/netresearch/go-cron": "cron",
+	"github.com/hashicorp/memberlist": "membership",
+	"github.com/hashicorp/serf":       "membership",
+	"github.com/netresearch/go-cron":  "cron",
 }
 
 // mayBeUnsafe lists the packages that may import unsafe, and why.
