@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Of all attempts that have read the same revision of a key, only one can succeed. So the first
@@ -182,9 +184,6 @@ func (c contender) pause(ctx context.Context, rest, round time.Duration) {
 // limit, and then learn that in a logarithmic number of rounds.
 func (c contender) failed() {
 	for range 2 {
-		select {
-		case c.key.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(c.key.wake)
 	}
 }

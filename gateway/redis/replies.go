@@ -9,6 +9,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (
@@ -193,15 +195,8 @@ func (o *outbox) add(r *reply) bool {
 	}
 	heap.Push(&o.waiting, r)
 	o.bytes += r.size()
-	o.notify()
+	wakeup.Signal(o.changed)
 	return true
-}
-
-func (o *outbox) notify() {
-	select {
-	case o.changed <- struct{}{}:
-	default:
-	}
 }
 
 // await waits for replies whose next attempt is due, and removes them. It reports whether the outbox is closed and
@@ -246,7 +241,7 @@ func (o *outbox) close() {
 	for _, r := range o.waiting {
 		r.next = now
 	}
-	o.notify()
+	wakeup.Signal(o.changed)
 }
 
 func (o *outbox) len() int {

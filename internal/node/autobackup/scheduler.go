@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/storage/backups"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
@@ -132,9 +133,7 @@ func (s *Scheduler) remaining() time.Duration {
 // awaitDue looks at least once a minute, so that it notices a record that was deleted or restored.
 func (s *Scheduler) awaitDue(ctx context.Context) {
 	for wait := s.remaining(); wait > 0; wait = s.remaining() {
-		select {
-		case <-time.After(min(wait, time.Minute)):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, min(wait, time.Minute)) {
 			return
 		}
 	}

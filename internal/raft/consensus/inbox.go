@@ -4,6 +4,8 @@ import (
 	"sync"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // maxInboxBytes limits the messages that wait for the Raft loop. Beyond it connections are not
@@ -32,12 +34,7 @@ func newInbox() *inbox {
 }
 
 // wake makes the loop take the work.
-func (in *inbox) wake() {
-	select {
-	case in.ready <- struct{}{}:
-	default:
-	}
-}
+func (in *inbox) wake() { wakeup.Signal(in.ready) }
 
 // put lets add append work of the given size. While the inbox is full it blocks, until done is
 // closed. The caller wakes the loop, or calls tryProcess.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Create begins a snapshot of the state after the entry with that index and term. The caller must
@@ -103,10 +104,7 @@ func (r *Receiver) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	r.written.Add(int64(len(p)))
-	select {
-	case r.grown <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(r.grown)
 	return len(p), nil
 }
 
