@@ -125,7 +125,7 @@ func TestSessionEndsDuringWrite(t *testing.T) {
 func TestRevocationsAndFences(t *testing.T) {
 	virtual(t, func(t *testing.T, c *kithtest.Cluster, alpha, bravo, charlie remote.Replica) {
 		ctx, store := t.Context(), c.Node("charlie").KV()
-		client := remote.NewClient(alpha, "a", time.Minute)
+		client := newClient(alpha, "a", time.Minute)
 		defer client.Close()
 
 		enter := func(kind statepb.QueueName_Kind, name, member string, limit uint64) *queue.Slot {

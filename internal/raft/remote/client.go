@@ -137,13 +137,8 @@ type Client struct {
 	replica *clientReplica
 }
 
-// NewClient returns a client with this ID. Its first slot opens a session with this TTL if the
-// client has none; with ttl 0 that is an error.
-func NewClient(r Replica, id string, ttl time.Duration) *Client {
-	return NewSharingClient(r, id, ttl, queue.NewWatches(r))
-}
-
-// NewSharingClient is NewClient for a client that shares watches with other clients of r.
+// NewSharingClient returns a client with this ID, which shares watches with the other clients of r.
+// Its first slot opens a session with this TTL if the client has none; with ttl 0 that is an error.
 func NewSharingClient(r Replica, id string, ttl time.Duration, watches *queue.Watches) *Client {
 	c := newClient(r, id, ttl)
 	c.slots = queue.NewSharing(c.replica, id, watches)

@@ -18,6 +18,10 @@ import (
 
 var lockK = &statepb.QueueName{Kind: statepb.QueueName_LOCK, Name: "k"}
 
+func newClient(r remote.Replica, id string, ttl time.Duration) *remote.Client {
+	return remote.NewSharingClient(r, id, ttl, queue.NewWatches(r))
+}
+
 // virtual starts three nodes in virtual time and waits until they have a leader.
 func virtual(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, alpha, bravo, charlie remote.Replica)) {
 	kithtest.Virtual(t, 3, kithtest.Options{Seed: 1}, func(t *testing.T, c *kithtest.Cluster) {
@@ -53,7 +57,7 @@ func TestSessionAtSeveralNodes(t *testing.T) {
 		if _, err := remote.RenewSession(ctx, bravo, "a", 0); !errors.Is(err, kith.ErrSessionEnded) || outcome.Of(err) != outcome.NotDone {
 			t.Errorf("renewing a session that was never opened: %v", err)
 		}
-		client := remote.NewClient(alpha, "a", ttl)
+		client := newClient(alpha, "a", ttl)
 		defer client.Close()
 		if _, err := client.Enter(ctx, queue.Request{Kind: lockK.Kind, Queue: lockK.Name, Member: "m", Limit: 1}); err != nil {
 			t.Fatal(err)
@@ -96,20 +100,20 @@ func TestSlotsThroughSeveralNodes(t *testing.T) {
 	virtual(t, func(t *testing.T, c *kithtest.Cluster, alpha, bravo, charlie remote.Replica) {
 		ctx := t.Context()
 		request := queue.Request{Kind: lockK.Kind, Queue: lockK.Name, Member: "m", Limit: 1}
-		a := remote.NewClient(alpha, "a", time.Minute)
+		a := newClient(alpha, "a", time.Minute)
 		first, err := a.Enter(ctx, request)
 		if err != nil {
 			t.Fatal(err)
 		}
 		session, token := first.Session(), first.Token()
 		a.Close() // as if its node had restarted
-		elsewhere := remote.NewClient(charlie, "a", 0)
+		elsewhere := newClient(charlie, "a", 0)
 		defer elsewhere.Close()
 		if again, err := elsewhere.Enter(ctx, request); err != nil || again.Token() != token || again.Session() != session {
 			t.Errorf("entering the slot again at another node: %v, %v", again, err)
 		}
 
-		b := remote.NewClient(bravo, "b", time.Minute)
+		b := newClient(bravo, "b", time.Minute)
 		defer b.Close()
 		try := request
 		try.OnlyIfHeld = true

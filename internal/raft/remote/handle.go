@@ -25,7 +25,7 @@ type Handle struct {
 	lease *lease     // the latest one, nil before the first
 }
 
-// NewHandle is NewClient for a Handle. all are the handles of the node.
+// NewHandle is NewSharingClient for a Handle. all are the handles of the node.
 func NewHandle(r Replica, id string, ttl time.Duration, all *Handles) *Handle {
 	h := &Handle{Client: newClient(r, id, ttl), all: all}
 	h.slots = queue.NewHandle(h.replica, id, all.node, h.awaitLease)
