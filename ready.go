@@ -45,6 +45,11 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 // Once [Node.Leave] has begun, the error is [ErrClosed].
 func (n *Node) CheckReady(ctx context.Context) error {
 	n.duties.Probed.Store(true)
+	return n.checkReady(ctx)
+}
+
+// checkReady is CheckReady for the node's own use, which is no sign of a load balancer.
+func (n *Node) checkReady(ctx context.Context) error {
 	if n.leaving.Load() && n.ctx.Err() == nil {
 		return &outcome.Error{Op: "check readiness", Outcome: NotDone, Err: ErrClosed, Hint: "this node is leaving; ask another one"}
 	}

@@ -39,6 +39,11 @@ type JoinOptions struct {
 	Name string
 	// Data is shown to others beside the name.
 	Data []byte
+	// ByPID, if not 0, is the number of leaders of a group with group.ByPID. The member has the PID of
+	// the agent that it joins through, and Join blocks until the member leads.
+	ByPID int
+	// Preempt, if not 0, is group.Preempt, with the readiness of that agent. It needs ByPID.
+	Preempt time.Duration
 }
 
 // Held is a lock that the session holds. Its methods are safe for concurrent use.
@@ -140,7 +145,7 @@ func (s *Session) lock(ctx context.Context, name string, o LockOptions, try bool
 }
 
 // Join joins the group as its last member. It blocks and fails like Lock, but does not wait for
-// others.
+// others, unless you set ByPID.
 func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member, error) {
 	r := request{
 		op:    "join",
@@ -148,6 +153,12 @@ func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member
 		path:  namePath("/groups/", group),
 		query: url.Values{},
 		body:  o.Data,
+	}
+	if o.ByPID != 0 {
+		r.query.Set("by-pid", strconv.Itoa(o.ByPID))
+	}
+	if o.Preempt != 0 {
+		r.query.Set("preempt", o.Preempt.String())
 	}
 
 	h, err := s.enter(ctx, r, o.Name)

@@ -4,7 +4,7 @@
 //	admin := forward.Leader(node, leaders)
 //	mux.Handle("/admin/", admin) // on every replica
 //
-//	err := leaders.Lead(ctx, 1, func(ctx context.Context) error {
+//	r.Lead(leaders, 1, func(ctx context.Context) error { // or Group.Lead
 //		return admin.Serve(ctx, router) // on the leader
 //	})
 //

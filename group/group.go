@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -18,22 +19,26 @@ import (
 // Group is an ordered group of members across the cluster. kith's Node.Group returns one; [Group.Join] and [Group.Lead] add
 // a member. It is safe for concurrent use.
 type Group struct {
-	queues  *queue.Manager
-	replica replica.Replica
-	name    string
-	pid     uint32
-	leaders int   // see ByPID; 0 without it
-	stale   bool  // reads do not ask the cluster
-	invalid error // an invalid option, which all calls return
+	queues     *queue.Manager
+	replica    replica.Replica
+	name       string
+	pid        uint32
+	leaders    int // see ByPID; 0 without it
+	preemption queue.Preemption
+	stale      bool  // reads do not ask the cluster
+	invalid    error // an invalid option, which all calls return
 }
 
 // Option is an option of kith's Node.Group.
 type Option func(*Group)
 
-// ByPID orders members that do not lead yet by the PIDs of their nodes, lowest first, so that it is known which node leads next.
-// Without it, members are in the order in which they joined. The argument is how many members lead. They keep leading
-// when a member with a lower PID joins. Each member applies its own value, so that you can change the value host by
-// host: a member leads only while the number of leaders does not exceed its value.
+// ByPID orders the waiting members by the PIDs of their nodes, lowest first, so that you know which
+// node leads next. Without it, members are in the order in which they joined. All members of a group
+// must use it, or none. A leader stays when a member with a lower PID joins, unless that member uses
+// [Preempt].
+//
+// The argument is how many members lead. You can change it host by host: a member leads only while
+// the number of leaders does not exceed its own value.
 func ByPID(leaders int) Option {
 	return func(g *Group) {
 		g.leaders = leaders
@@ -43,16 +48,41 @@ func ByPID(leaders int) Option {
 	}
 }
 
+// Preempt lets a waiting member take over from a leader with a higher PID, once its node has been
+// ready for d without interruption. Ready means that kith's Node.CheckReady passes. The option needs
+// [ByPID], and d must be at least a second. Nodes without a PID, such as observers, never preempt.
+//
+// The member revokes the leader with the highest PID, as [Group.Revoke] does, so that leader stops
+// first. Only the first waiting member preempts, and only while no leader is revoked.
+//
+// Each attempt doubles d for the node's next attempt, up to a day, so that a member that keeps failing
+// or restarting causes no flapping. The key kith/preempted/GROUP/PID counts the attempts. It expires
+// when the member has neither joined nor preempted for four times its delay, and at least ten minutes.
+// Delete the key to return to d at once. While the quota refuses that key, no member preempts.
+func Preempt(d time.Duration) Option {
+	return func(g *Group) {
+		g.preemption.After = d
+		if d < queue.MinPreemption {
+			g.invalid = fmt.Errorf("%w: preempting after %v; want at least %v", ErrInvalid, d, queue.MinPreemption)
+		}
+	}
+}
+
 // NewGroup is for other packages of kith, and takes an internal type. Programs call kith's
-// Node.Group. pid is the node's PID, or 0 if it has none.
-func NewGroup(queues *queue.Manager, pid uint32, name string, options ...Option) *Group {
-	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid}
+// Node.Group. pid is the node's PID, and ready its check for [Preempt]. Without a PID, they are 0
+// and nil.
+func NewGroup(queues *queue.Manager, pid uint32, ready func(context.Context) error, name string, options ...Option) *Group {
+	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid, preemption: queue.Preemption{Ready: ready}}
 	for _, o := range options {
 		if o == nil {
 			g.invalid = fmt.Errorf("%w: an option is nil", ErrInvalid)
 			continue
 		}
 		o(g)
+	}
+
+	if g.preemption.After > 0 && g.leaders == 0 && g.invalid == nil {
+		g.invalid = fmt.Errorf("%w: Preempt needs ByPID", ErrInvalid)
 	}
 	return g
 }

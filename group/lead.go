@@ -17,7 +17,8 @@ const (
 	minPause, maxPause = 50 * time.Millisecond, 5 * time.Second
 )
 
-// Lead joins the group, waits until the member is among the first n, and runs fn.
+// Lead joins the group, waits until the member is among the first n, and runs fn. In a program of
+// package replica, use Replica.Lead, which also starts fn again after an error.
 //
 // The context of fn ends when ctx ends, or when the position is about to be lost. It always ends
 // before another member can take the position. fn must return soon after that. The member keeps its

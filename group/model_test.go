@@ -363,6 +363,9 @@ func TestLeadWithRandomFaults(t *testing.T) {
 			var options []group.Option
 			if rapid.Bool().Draw(rt, "by PID") {
 				options = append(options, group.ByPID(leaders))
+				if rapid.Bool().Draw(rt, "preempt") {
+					options = append(options, group.Preempt(time.Second))
+				}
 			}
 			var wg sync.WaitGroup
 			ctx, cancel := context.WithCancel(context.Background())

@@ -27,6 +27,9 @@
 //		})
 //	}
 //
+// [Options.Run] runs your code on every node, and again after each restart. Package replicatest does
+// that for a whole program of package replica.
+//
 // # Half failures
 //
 // A node that half works still answers heartbeats. These faults last until [Cluster.Heal], or the

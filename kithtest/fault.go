@@ -2,6 +2,7 @@ package kithtest
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -22,10 +23,18 @@ func (c *Cluster) Kill(name string) {
 	node.Close()
 }
 
-// Leave makes the node called name leave the cluster.
+// Leave makes the node called name leave the cluster, like SIGTERM. It stops the node's program
+// first, and fails the test if that returns an error other than context.Canceled.
 func (c *Cluster) Leave(name string) {
 	c.t.Helper()
-	if err := c.take(name).Leave(context.Background()); err != nil {
+	node := c.take(name)
+	if err := c.stopProgram(node); err != nil && !errors.Is(err, context.Canceled) {
+		c.t.Errorf("kithtest: the program on %s: %v", name, err)
+	}
+	if c.opts.Run != nil && node.Context().Err() != nil {
+		return // the program has called Leave
+	}
+	if err := node.Leave(context.Background()); err != nil {
 		c.t.Fatalf("kithtest: %s leaving: %v", name, err)
 	}
 }

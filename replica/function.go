@@ -8,7 +8,7 @@ import (
 
 var errReturnedEarly = errors.New("it has returned before the stop; run work that ends in a goroutine of your own")
 
-// function is a function of Go or Accept.
+// function is work that a program has added, other than a server.
 type function struct {
 	name string
 	run  func(context.Context) error

@@ -14,6 +14,8 @@
 //
 //	reply, err := tenants.Call(ctx, "acme", body)
 //
+// [Each] runs one function for every key with a prefix, and chooses the shards for you.
+//
 // Most programs need only [Set.Run], [Set.Call] and [Shard]. Ignore Manager, Parts and the methods
 // JournalHost and JournalAdmin: only other packages of kith use them.
 //

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -23,6 +24,8 @@ type groupMember struct {
 	session sessionFlags
 	group   string
 	data    string
+	byPID   int // the number of leaders; 0 for the order of arrival
+	preempt time.Duration
 }
 
 // keep joins the group and calls serve with the member, again and again until serve returns true or
@@ -58,9 +61,9 @@ func (m *groupMember) once(ctx context.Context, serve func(context.Context, *ses
 		return !temporary(err), err
 	}
 	defer s.close(ctx, m.app)
-	member, err := s.Join(ctx, m.group, client.JoinOptions{Name: s.name, Data: []byte(m.data)})
+	member, err := s.Join(ctx, m.group, client.JoinOptions{Name: s.name, Data: []byte(m.data), ByPID: m.byPID, Preempt: m.preempt})
 	if err != nil {
-		return !temporary(err), err
+		return !temporary(err) && !errors.Is(err, client.ErrRevoked), err
 	}
 	return serve(ctx, s, member)
 }
@@ -81,7 +84,7 @@ func (m *groupMember) follow(s *session, member client.Member) (moves <-chan sup
 				if !found {
 					continue // the member's context ends
 				}
-				now := supervise.Position{Rank: own.Position, Leader: view.Slots[0].Name, LeaderToken: view.Slots[0].Token}
+				now := supervise.Position{Rank: own.Position, Leader: view.Slots[0].Name, LeaderToken: view.Slots[0].FencingToken()}
 				if now == last {
 					continue
 				}

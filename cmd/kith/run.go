@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,7 @@ type runCommand struct {
 func (a *app) runCommand() *cobra.Command {
 	r := runCommand{groupMember: groupMember{app: a}, count: 1}
 	var line string
+	var byPID bool
 	cmd := &cobra.Command{
 		Use:     "run GROUP [COMMAND [ARGUMENT…]]",
 		GroupID: groupLocks,
@@ -30,6 +32,11 @@ func (a *app) runCommand() *cobra.Command {
 command or scripts while this member is among the first --count, until it is interrupted.
 If all replicas do this, that number are active, and the next member takes over when one
 fails.
+
+With --by-pid on all members, the waiting member whose agent has the lowest PID is next.
+With --preempt, it also takes over from an active member with a higher PID, once its agent
+has been ready for that time. The active member stops first, and joins again. Each attempt
+doubles the time, so that a member that keeps failing causes no flapping.
 
 --start is a shell command. It runs when this member becomes one of the first, and again
 whenever its rank or the leader has changed, one run at a time. --stop runs when the
@@ -50,6 +57,7 @@ $KITH_RANK, $KITH_LEADER and others. "kith set --if-held" writes only while the 
 among the first --count.`,
 		Example: `  kith run mysql -count 3 -start start-mysql.sh -stop stop-mysql.sh
   kith run api --count 3 --name $HOSTNAME -- /usr/sbin/apid --foreground
+  kith run db --preempt 30s --start promote.sh --stop demote.sh
   kith run cron --exec 'crond -f >> /var/log/cron.log'`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -70,6 +78,12 @@ among the first --count.`,
 			if r.count == 0 {
 				return usageError(errors.New("--count must be at least 1"))
 			}
+			if cmd.Flags().Changed("preempt") && r.preempt < time.Second {
+				return usageError(errors.New("--preempt must be at least 1s"))
+			}
+			if byPID || r.preempt > 0 {
+				r.byPID = int(r.count)
+			}
 			if done, err := a.runHolder(); done {
 				return err
 			}
@@ -79,6 +93,8 @@ among the first --count.`,
 	f := cmd.Flags()
 	numberFlag(f, &r.count, "count", "how many members run the command, a `number` (default 1)")
 	numberFlag(f, &r.count, "limit", "the same as --count, a `number`")
+	f.BoolVar(&byPID, "by-pid", false, "order the waiting members by the PIDs of their agents")
+	timeFlag(f, &r.preempt, "preempt", "take over from a higher PID after this `time`; implies --by-pid")
 	f.StringVar(&r.start, "start", "", "the start script, a shell `command`")
 	f.StringVar(&r.stop, "stop", "", "the stop script, a shell `command`")
 	f.StringVar(&line, "exec", "", "run this shell `command`")

@@ -26,7 +26,7 @@ func main() {
 
 func run(_ context.Context, r *replica.Replica) error {
 	db := r.Node().Group("db")
-	r.Go(func(ctx context.Context) error { return db.Lead(ctx, 1, master) })
+	r.Lead(db, 1, master)
 	r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
 		printing, cancel := context.WithCancel(ctx)
 		go func() { <-stop; cancel() }() // with Go, the replica would also print its own departure

@@ -40,9 +40,7 @@ func main() {
 
 		fmt.Println(r.Node().Name(), "is an observer")
 		service := r.Node().Group("service")
-		r.Go(func(ctx context.Context) error {
-			return service.Lead(ctx, 1, func(ctx context.Context) error { return countReplicas(ctx, service) })
-		})
+		r.Lead(service, 1, func(ctx context.Context) error { return countReplicas(ctx, service) })
 		return r.Wait()
 	})
 	if err != nil {

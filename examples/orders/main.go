@@ -61,9 +61,7 @@ func run(_ context.Context, r *replica.Replica) error {
 		return err
 	}
 
-	r.Go(func(ctx context.Context) error {
-		return node.Group("service").Lead(ctx, 1, func(ctx context.Context) error { return lead(ctx, node) })
-	})
+	r.Lead(node.Group("service"), 1, func(ctx context.Context) error { return lead(ctx, node) })
 	return r.Wait()
 }
 

@@ -27,7 +27,7 @@ func main() {
 
 func run(_ context.Context, r *replica.Replica) error {
 	api := r.Node().Group("api")
-	r.Go(func(ctx context.Context) error { return api.Lead(ctx, workers, work) })
+	r.Lead(api, workers, work)
 	r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
 		printing, cancel := context.WithCancel(ctx)
 		go func() { <-stop; cancel() }() // with Go, the replica would also print its own departure

@@ -3,9 +3,11 @@ package backend
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -18,7 +20,13 @@ import (
 // Request describes the slot to take. [Queue.Take] sets its Kind and Queue.
 type Request = queue.Request
 
-// LimitError means that a lock has another limit than the request.
+// Preemption lets a waiting member of a group revoke a leader with a higher PID.
+type Preemption = queue.Preemption
+
+// MinPreemption is the shortest Preemption.After.
+const MinPreemption = queue.MinPreemption
+
+// LimitError means that a lock has another limit than the request, or a group another order.
 type LimitError = queue.LimitError
 
 // MemberName returns the name of a slot in the replicated state. attempt may be 0.
@@ -78,11 +86,17 @@ func (q *Queue) Take(ctx context.Context, h Holder, request Request) (client.Slo
 	if held, ok := errors.AsType[*queue.HeldError](err); ok {
 		return client.Slot{}, 0, q.heldError(held.Holder)
 	}
+	if limit, ok := errors.AsType[*LimitError](err); ok && request.Kind == Group {
+		err = notDone(fmt.Errorf("%w: all must be ordered by PID, or none: %w", group.ErrOrder, limit))
+	}
 	if err != nil {
 		return client.Slot{}, 0, err
 	}
 
 	slot := client.Slot{Token: taken.Token(), Session: taken.Session()}
+	if token := taken.FencingToken(); token != slot.Token {
+		slot.LeadToken = token
+	}
 	slot.Position, _ = taken.Position()
 	if q.by.Session != 0 && slot.Session != q.by.Session {
 		q.Abandon(slot)

@@ -15,6 +15,9 @@ import (
 // before the first slot is taken.
 func (m *Manager) ReportTo(stragglers *straggler.Tracker) { m.watches.stragglers = stragglers }
 
+// Stragglers returns the tracker of ReportTo, or nil.
+func (m *Manager) Stragglers() *straggler.Tracker { return m.watches.stragglers }
+
 // BeginFunction notes that kith calls a function of the program for this slot, and gives the slot up
 // after that. The function is reported if it runs long after ctx has ended. Call returned once, when
 // it has returned. After [Manager.BeginStop], the slot's context ends at once.

@@ -53,7 +53,7 @@ func Revocations(ctx context.Context, r Replica, session uint64) (all []Revocati
 	_ = r.View(func(m *state.Machine) {
 		for q, s := range m.SessionSlots(session) {
 			if s.Revoked && q.Name != handles {
-				all = append(all, Revocation{q.Kind, q.Name, queue.Name(s.Member), s.Token})
+				all = append(all, Revocation{q.Kind, q.Name, queue.Name(s.Member), s.FencingToken()})
 			}
 		}
 	})

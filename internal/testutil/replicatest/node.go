@@ -85,9 +85,9 @@ func (n *Node) Lock(name string, options ...lock.Option) *lock.Lock {
 	return lock.NewLock(n.queues, name, options...)
 }
 
-// Group returns a group, as kith.Node.Group does.
+// Group returns a group, as kith.Node.Group does. The node is ready while Barrier succeeds.
 func (n *Node) Group(name string, options ...group.Option) *group.Group {
-	return group.NewGroup(n.queues, n.PID, name, options...)
+	return group.NewGroup(n.queues, n.PID, n.Barrier, name, options...)
 }
 
 // Delay stops the node from applying entries until Delay(false) or a Barrier.

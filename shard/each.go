@@ -1,0 +1,208 @@
+package shard
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/kith-go/kith/internal/api/duty"
+	"github.com/kith-go/kith/internal/api/restart"
+	"github.com/kith-go/kith/internal/leasectx"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kv"
+)
+
+// eachCount is the number of shards of Each. It never changes, because all workers must agree on it.
+const eachCount = 256
+
+// Causes with which the context of a call of [Each] ends, beside those of a shard's context.
+var (
+	// ErrKeyChanged means that the key has a new value.
+	ErrKeyChanged = errors.New("shard: the key has changed")
+	// ErrKeyDeleted means that the key was deleted, or has expired.
+	ErrKeyDeleted = errors.New("shard: the key was deleted")
+)
+
+// Node is what [Each] needs of a node. *kith.Node implements it.
+type Node interface {
+	Shards(name string, count int, options ...Option) *Set
+	AddProblems(check func() []string) (remove func())
+}
+
+// Each runs fn for every key of a view, on one of the nodes that call Each with this name. Each
+// call of fn has its own goroutine, and gets the key without the view's prefix. In a program of
+// package replica, use replica.Each.
+//
+// A call starts when the key appears. Its context ends when the value changes, when the key is
+// deleted, and when the key moves to another node. fn must then return. Writing the same bytes again
+// is no change, and of several quick changes fn may see only the last. Calls for one key exclude each
+// other as the holders of a lock do: the next call starts when fn has returned, or when the
+// session of its node has ended. To fence a write, use [FromContext].
+//
+// If fn returns nil, the key rests until it changes or moves. If fn returns an error or panics, or
+// the value cannot be decoded, only that key starts again. The pause before that doubles from about
+// a second to 30 s at most. Failures are logged, up to 20 different ones a minute. After three in a
+// row, the node's status has a problem. It ends with the key's next change or move, when fn returns
+// nil, or a minute after the last pause.
+//
+// The keys are divided among the 256 shards of the set with this name, by [Of]. So all nodes must
+// pass the same prefix, and other work needs another name. Every node keeps the names of all keys
+// in memory. Each blocks and fails as [Set.Run] does, and options apply to the set.
+func Each[T any](ctx context.Context, node Node, name string, keys *kv.View[T], fn func(ctx context.Context, key string, value T) error, options ...Option) error {
+	const op = "run keys"
+	if node == nil || keys == nil || fn == nil {
+		return notDone(op, name, fmt.Errorf("%w: the node, the view or the function is nil", ErrInvalid))
+	}
+
+	set := node.Shards(name, eachCount, options...)
+	e := &each[T]{set: set, keys: keys.Stale(), fn: fn}
+	e.failures = restart.NewTracker(set.manager.log, func(key string) string { return fmt.Sprintf("the key %q of %q", key, name) })
+	defer node.AddProblems(e.failures.Problems)()
+
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	watched := make(chan error, 1)
+	go func() {
+		defer stop()
+		watched <- indexKeys(ctx, e.keys, &e.index)
+	}()
+
+	err := set.Run(ctx, e.runShard)
+	stop()
+	if invalid := <-watched; invalid != nil {
+		return notDone(op, name, invalid)
+	}
+	return err
+}
+
+// FromContext returns the shard for which a function of [Each] or [Set.Run] got ctx, and nil for
+// any other context. Pass it to kv.IfHeld, or pass its Token to another store.
+func FromContext(ctx context.Context) *Shard {
+	d, _ := ctx.Value(duty.ShardKey{}).(shardDuty)
+	return d.shard
+}
+
+// each is a call of Each.
+type each[T any] struct {
+	set      *Set
+	keys     *kv.View[T] // reads this node's copy
+	fn       func(context.Context, string, T) error
+	index    keyIndex
+	failures *restart.Tracker
+}
+
+// keyCall is one call of the function for a key, and the pause after its failure.
+type keyCall struct {
+	entry   kv.Entry
+	cancel  context.CancelCauseFunc
+	stopped func()        // nil until the call is told to stop; then ends the report of work that does not stop
+	done    chan struct{} // closed when the function and the pause have ended
+	failed  bool          // set before done is closed
+}
+
+// runShard runs the keys of a shard until it drains.
+func (e *each[T]) runShard(ctx context.Context, s *Shard) error {
+	ctx, cancel := leasectx.WithCancel(ctx)
+	calls := make(map[string]*keyCall)
+	var running sync.WaitGroup
+	defer func() {
+		cancel()
+		running.Wait()
+		for key, c := range calls {
+			e.forget(key, c)
+		}
+	}()
+
+	bucket := &e.index[s.Index()]
+	changed := bucket.open()
+	defer bucket.close()
+
+	for draining := s.Draining(); ; {
+		select {
+		case <-draining:
+			return nil
+		case <-changed:
+		}
+
+		for key := range bucket.takeChanged() {
+			// The watch may lag. This node's copy has the shard's lock, so it also has every value that
+			// an earlier owner has seen.
+			item, err := e.keys.Get(ctx, key)
+			if item.Revision == 0 && !errors.Is(err, kv.ErrNotFound) {
+				return err
+			}
+			if !e.settle(calls, key, item.Entry) {
+				continue
+			}
+
+			c := &keyCall{entry: item.Entry, done: make(chan struct{})}
+			calls[key] = c
+			var callCtx context.Context
+			callCtx, c.cancel = leasectx.WithCancelCause(ctx)
+			running.Go(func() {
+				defer bucket.mark(key)
+				e.call(callCtx, c, item, err)
+			})
+		}
+	}
+}
+
+// settle stops the call for a key if now has another value, and reports whether to start a new call.
+// The zero entry means that the key does not exist.
+func (e *each[T]) settle(calls map[string]*keyCall, key string, now kv.Entry) (start bool) {
+	c := calls[key]
+	if c == nil {
+		return now.Revision != 0
+	}
+
+	if c.stopped == nil {
+		if now.Created == c.entry.Created && bytes.Equal(now.Value, c.entry.Value) {
+			return isClosed(c.done) && c.failed
+		}
+
+		cause := ErrKeyChanged
+		if now.Revision == 0 {
+			cause = ErrKeyDeleted
+		}
+		c.cancel(cause)
+		c.stopped = e.set.queues.Stragglers().Add(fmt.Sprintf("a key of %q", e.set.name), fmt.Errorf("%w: %q", cause, key))
+	}
+	if !isClosed(c.done) {
+		return false // the call marks the key again when it ends
+	}
+
+	e.forget(key, c)
+	delete(calls, key)
+	return now.Revision != 0
+}
+
+// forget ends the reports about a call that is done.
+func (e *each[T]) forget(key string, c *keyCall) {
+	e.failures.Forget(key)
+	if c.stopped != nil {
+		c.stopped()
+	}
+}
+
+// call runs the function unless the value is undecodable, and pauses after a failure.
+func (e *each[T]) call(ctx context.Context, c *keyCall, item kv.Item[T], undecodable error) {
+	defer close(c.done)
+	defer c.cancel(nil)
+
+	err := undecodable
+	if err == nil && ctx.Err() == nil {
+		err = e.failures.Call(item.Key, func() error {
+			ctx, cancel := leasectx.WithCancel(ctx) // ends before the pause
+			defer cancel()
+			return e.fn(ctx, item.Key, item.Value)
+		})
+	}
+
+	if c.failed = err != nil && ctx.Err() == nil; c.failed {
+		wakeup.Sleep(ctx, e.failures.Failed(item.Key, err))
+	} else {
+		e.failures.Forget(item.Key)
+	}
+}
