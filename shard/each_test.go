@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -85,7 +87,14 @@ func (w *keyWorker) commit(ops ...kv.Op) {
 	}
 }
 
-func (w *keyWorker) problems() string { return strings.Join(w.Node("alpha").Status().Problems, "\n") }
+func (w *keyWorker) problems() (text string) {
+	for _, f := range w.Node("alpha").Status().Findings {
+		if f.Level == kithtype.LevelProblem {
+			text += f.Text + "\n"
+		}
+	}
+	return text
+}
 
 func withKeyWorker(t *testing.T, test func(t *testing.T, w *keyWorker)) {
 	withService(t, 1, 256, func(t *testing.T, s *service) {
@@ -168,6 +177,7 @@ func TestEachRestartsOnlyTheFailedKey(t *testing.T) {
 
 // Deleting many keys at once overflows the history, so the watch starts over.
 func TestEachWithManyKeys(t *testing.T) {
+	long.Test(t)
 	withKeyWorker(t, func(t *testing.T, w *keyWorker) {
 		const many = 20_000
 		w.commit(w.keys.OpSet("a", "1"))

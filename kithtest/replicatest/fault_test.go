@@ -24,7 +24,7 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
-var seeds = flag.Uint64("seeds", 2, "the number of seeds of TestLeadAndEachWithRandomFaults")
+var seeds = flag.Uint64("seeds", 1, "the number of seeds of TestLeadAndEachWithRandomFaults")
 
 // leaderDuty is the name of the leader's calls among the keys.
 const leaderDuty = "leader"

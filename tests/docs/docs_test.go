@@ -115,6 +115,7 @@ var imports = map[string]string{
 	"rand":    "crypto/rand",
 	"http":    "net/http",
 	"forward": "github.com/kith-go/kith/forward",
+	"replica": "github.com/kith-go/kith/replica",
 
 	"bytes": "bytes", "context": "context", "errors": "errors", "fmt": "fmt", "io": "io", "log": "log", "strconv": "strconv", "time": "time",
 	"kith": "github.com/kith-go/kith", "kv": "github.com/kith-go/kith/kv", "lock": "github.com/kith-go/kith/lock",
@@ -131,6 +132,10 @@ func TestFragments(t *testing.T) {
 		if strings.HasPrefix(b.text, "package ") || // a program
 			strings.HasPrefix(b.name, "web-services.md:") || // see TestWebServicesPage
 			strings.HasPrefix(b.name, "testing.md:") { // see TestTestingPage
+			continue
+		}
+		if rest, ok := strings.CutPrefix(b.text, "func run("); ok { // a replica.Program, which is only compiled
+			fmt.Fprintf(&functions, "\nvar _ replica.Program = func(%s", rest)
 			continue
 		}
 		fmt.Fprintf(&functions, "\nfunc fragment%d(ctx context.Context, node *kith.Node) error {\n%s}\n", i, b.text)

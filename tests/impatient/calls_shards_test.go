@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -20,6 +21,15 @@ var shardCalls = []call{
 	{"shard.Read", func(c *caller) error { return errOf(shard.Read[[]string](c.ctx(), c.journals, c.id, "last", 1)) }},
 	{"Set.Run", func(c *caller) error {
 		return c.Shards(c.id, 2).Run(c.ctx(), func(context.Context, *shard.Shard) error {
+			c.giveUp()
+			return nil
+		})
+	}},
+	{"shard.Each", func(c *caller) error {
+		keys := kv.Typed[int](c.KV(), c.id+"/", nil)
+		must(keys.Set(c.patient, "key", 1))
+		defer keys.Delete(c.patient, "key")
+		return shard.Each(c.ctx(), c, c.id, keys, func(context.Context, string, int) error {
 			c.giveUp()
 			return nil
 		})
