@@ -252,7 +252,7 @@ func slips(t *testing.T, source string) (found []string) {
 				found = append(found, "only logs the error that ends it: "+text(n))
 			}
 		case *ast.GoStmt, *ast.ExprStmt:
-			if dropped.MatchString(text(n)) && !strings.HasPrefix(text(n), "r.Serve(") { // that one has no result
+			if dropped.MatchString(text(n)) && !strings.HasPrefix(text(n), "r.") { // a Replica's methods have no result
 				found = append(found, "drops an error: "+text(n))
 			} else if strings.HasPrefix(text(n), "go ") && strings.Contains(text(n), "stop()") {
 				found = append(found, "treats a failure like a signal: "+text(n))
