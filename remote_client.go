@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
@@ -92,7 +93,7 @@ func (c *Client) Lock(name string, options ...lock.Option) *lock.Lock {
 // Group is [Node.Group] for the client: members belong to its session, and have no PID. With
 // [group.Name] the client can continue as the same member through another node.
 func (c *Client) Group(name string, options ...group.Option) *group.Group {
-	return group.NewGroup(c.remote.Queues(), 0, nil, name, options...)
+	return group.NewGroup(c.remote.Queues(), 0, queue.Preemption{}, name, options...)
 }
 
 // Context ends with Close, or with the node.

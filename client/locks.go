@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -40,7 +41,7 @@ type JoinOptions struct {
 	// Data is shown to others beside the name.
 	Data []byte
 	// ByPID, if not 0, is the number of leaders of a group with group.ByPID. The member has the PID of
-	// the agent that it joins through, and Join blocks until the member leads.
+	// its agent, so the client must have only one address. Join then blocks until the member leads.
 	ByPID int
 	// Preempt, if not 0, is group.Preempt, with the readiness of that agent. It needs ByPID.
 	Preempt time.Duration
@@ -155,6 +156,10 @@ func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member
 		body:  o.Data,
 	}
 	if o.ByPID != 0 {
+		if len(s.c.agents) > 1 { // a change of agent would give the member another machine's PID
+			err := fmt.Errorf("%w: a member that is ordered by PID needs the address of only one agent, its own", kv.ErrInvalid)
+			return Member{}, r.fail(err, outcome.NotDone)
+		}
 		r.query.Set("by-pid", strconv.Itoa(o.ByPID))
 	}
 	if o.Preempt != 0 {

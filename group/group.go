@@ -55,10 +55,11 @@ func ByPID(leaders int) Option {
 // The member revokes the leader with the highest PID, as [Group.Revoke] does, so that leader stops
 // first. Only the first waiting member preempts, and only while no leader is revoked.
 //
-// Each attempt doubles d for the node's next attempt, up to a day, so that a member that keeps failing
-// or restarting causes no flapping. The key kith/preempted/GROUP/PID counts the attempts. It expires
-// when the member has neither joined nor preempted for four times its delay, and at least ten minutes.
-// Delete the key to return to d at once. While the quota refuses that key, no member preempts.
+// Each attempt doubles d for the node's next attempt, up to an hour, so that a member that keeps
+// failing or restarting causes no flapping. The key kith/preempted/GROUP/PID counts the attempts;
+// delete it to return to d. kith deletes it when the member has led for ten minutes. It also expires
+// when the member has neither joined nor preempted for four times its delay, and at least ten
+// minutes. While the quota refuses that key, no member preempts.
 func Preempt(d time.Duration) Option {
 	return func(g *Group) {
 		g.preemption.After = d
@@ -69,10 +70,10 @@ func Preempt(d time.Duration) Option {
 }
 
 // NewGroup is for other packages of kith, and takes an internal type. Programs call kith's
-// Node.Group. pid is the node's PID, and ready its check for [Preempt]. Without a PID, they are 0
-// and nil.
-func NewGroup(queues *queue.Manager, pid uint32, ready func(context.Context) error, name string, options ...Option) *Group {
-	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid, preemption: queue.Preemption{Ready: ready}}
+// Node.Group. pid is the node's PID, and p has what [Preempt] needs of the node. Without a PID,
+// both are zero.
+func NewGroup(queues *queue.Manager, pid uint32, p queue.Preemption, name string, options ...Option) *Group {
+	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid, preemption: p}
 	for _, o := range options {
 		if o == nil {
 			g.invalid = fmt.Errorf("%w: an option is nil", ErrInvalid)

@@ -85,9 +85,13 @@ func TestPreemptDelayDoubles(t *testing.T) {
 		if err != nil || string(attempts.Value) != "4" || attempts.TTL != 4*16*preemptAfter {
 			t.Errorf("the key is %+v, error %v", attempts, err)
 		}
-		if _, err := w.nodes[0].KV().Delete(t.Context(), attempts.Key, kv.IfExists()); err != nil {
-			t.Fatal(err)
-		}
+
+		// Ten minutes as the leader end the doubling.
+		preempting(t, w.nodes[0], 1)
+		leave(t, bravo)
+		bravo = preempting(t, w.nodes[1], 1)
+		time.Sleep(10*time.Minute + 2*time.Second)
+		end(w.nodes[0])
 		takeOver(preemptAfter)
 	})
 }

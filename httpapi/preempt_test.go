@@ -37,6 +37,12 @@ func TestClientPreempts(t *testing.T) {
 			}
 		}
 
+		roaming := must(b.client("bravo", "alpha").Session(ctx, client.SessionOptions{}))(t)
+		if _, err := roaming.Join(ctx, "db", client.JoinOptions{ByPID: 1}); !errors.Is(err, kv.ErrInvalid) {
+			t.Errorf("with two agents: %v", err)
+		}
+		roaming.Close(ctx)
+
 		began := time.Now()
 		bravo := must(s.Join(ctx, "db", client.JoinOptions{ByPID: 1, Preempt: 30 * time.Second}))(t)
 		if took := time.Since(began); took.Round(time.Second) != 50*time.Second {

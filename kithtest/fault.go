@@ -28,7 +28,7 @@ func (c *Cluster) Kill(name string) {
 func (c *Cluster) Leave(name string) {
 	c.t.Helper()
 	node := c.take(name)
-	if err := c.stopProgram(node); err != nil && !errors.Is(err, context.Canceled) {
+	if err := c.stopProgram(name); err != nil && !errors.Is(err, context.Canceled) {
 		c.t.Errorf("kithtest: the program on %s: %v", name, err)
 	}
 	if c.opts.Run != nil && node.Context().Err() != nil {

@@ -21,7 +21,7 @@ type program struct {
 func (c *Cluster) startProgram(node *kith.Node) {
 	ctx, stop := context.WithCancel(node.Context())
 	p := &program{stop: stop, done: make(chan struct{})}
-	c.programs[node] = p
+	c.programs[node.Name()] = p
 
 	go func() {
 		defer close(p.done)
@@ -39,9 +39,9 @@ func (c *Cluster) startProgram(node *kith.Node) {
 
 // stopProgram ends the context of a node's program, and returns the program's result. It returns nil
 // if the node has no program.
-func (c *Cluster) stopProgram(node *kith.Node) error {
+func (c *Cluster) stopProgram(name string) error {
 	c.mu.Lock()
-	p := c.programs[node]
+	p := c.programs[name]
 	c.mu.Unlock()
 	if p == nil {
 		return nil
@@ -54,7 +54,7 @@ func (c *Cluster) stopProgram(node *kith.Node) error {
 	case <-p.done:
 		return p.err
 	case <-limit.Done():
-		c.t.Errorf("kithtest: the program on %s does not return after the end of its context", node.Name())
+		c.t.Errorf("kithtest: the program on %s does not return after the end of its context", name)
 		return nil
 	}
 }

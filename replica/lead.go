@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
@@ -19,7 +22,7 @@ import (
 // gives up the position, and joins the group again after a pause. It also tries again if the group
 // refuses the member, as at a full quota. The pause doubles from about a second to 30 s at most.
 // After three failures in a row, the node's status has a problem, but /readyz still passes. The
-// count and the problem end a minute after the last pause.
+// count and the problem end when the group has had the same leaders for a minute after the pause.
 //
 // Only an invalid argument stops the replica, with group.ErrInvalid.
 func (r *Replica) Lead(g *group.Group, n int, fn func(ctx context.Context) error, options ...group.JoinOption) {
@@ -46,14 +49,40 @@ func (r *Replica) keepLeading(ctx context.Context, g *group.Group, n int, fn fun
 		return leaderError{errLeaderReturned}
 	}
 
+	// The wait for the next turn must not end a streak while the other leaders fail too.
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watch := sync.OnceFunc(func() {
+		watching.Go(func() { watchLeaders(ctx, g, n, func() { failures.Prolong(g.Name()) }) })
+	})
+
 	for {
 		err := g.Lead(ctx, n, lead, options...) // a leaderError does not unwrap, so it matches no error below
 		if errors.Is(err, group.ErrInvalid) {
 			return err
 		}
-		if errors.Is(err, kith.ErrClosed) || r.node.Context().Err() != nil ||
-			!wakeup.Sleep(r.node.Context(), failures.Failed(g.Name(), err)) {
+		if errors.Is(err, kith.ErrClosed) || r.node.Context().Err() != nil {
 			return kith.ErrClosed
+		}
+
+		watch()
+		if !wakeup.Sleep(r.node.Context(), failures.Failed(g.Name(), err)) {
+			return kith.ErrClosed
+		}
+	}
+}
+
+// watchLeaders calls changed whenever g has other members among its first n, until ctx ends.
+func watchLeaders(ctx context.Context, g *group.Group, n int, changed func()) {
+	var last []group.MemberInfo
+	for ok := true; ok; ok = wakeup.Sleep(ctx, time.Second) { // a watch fails while the node has no state
+		for view := range g.Stale().Watch(ctx) {
+			if !slices.EqualFunc(last, view.First(n), func(a, b group.MemberInfo) bool { return a.Token == b.Token }) {
+				last = view.First(n)
+				changed()
+			}
 		}
 	}
 }

@@ -70,6 +70,25 @@ func TestFailingLeaderStopsNoReplica(t *testing.T) {
 	}
 }
 
+// Each replica fails only every 90 s, because it waits for the others' turns.
+func TestSlowlyFailingLeaderIsReported(t *testing.T) {
+	virtual(t, 3, func(t *testing.T, c *cluster) {
+		var last *running
+		for _, name := range kithtest.Names(3) {
+			last = c.start(name, replica.Config{}, with(func(r *replica.Replica) {
+				r.Lead(r.Node().Group("db"), 1, func(ctx context.Context) error {
+					ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+					defer cancel()
+					return idle(ctx)
+				})
+			}))
+		}
+		if time.Sleep(5 * time.Minute); !last.hasProblem("3 times in a row") {
+			t.Error(c.Table())
+		}
+	})
+}
+
 // A roll-out can change the order of a group, and a stop does not wait for a pause.
 func TestRefusedLeaderKeepsTrying(t *testing.T) {
 	virtual(t, 3, func(t *testing.T, c *cluster) {

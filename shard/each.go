@@ -39,7 +39,8 @@ type Node interface {
 // deleted, and when the key moves to another node. fn must then return. Writing the same bytes again
 // is no change, and of several quick changes fn may see only the last. Calls for one key exclude each
 // other as the holders of a lock do: the next call starts when fn has returned, or when the
-// session of its node has ended. To fence a write, use [FromContext].
+// session of its node has ended. In a move, all keys of a shard wait for the slowest call. To
+// fence a write, use [FromContext].
 //
 // If fn returns nil, the key rests until it changes or moves. If fn returns an error or panics, or
 // the value cannot be decoded, only that key starts again. The pause before that doubles from about
@@ -57,7 +58,7 @@ func Each[T any](ctx context.Context, node Node, name string, keys *kv.View[T], 
 	}
 
 	set := node.Shards(name, eachCount, options...)
-	e := &each[T]{set: set, keys: keys.Stale(), fn: fn}
+	e := &each[T]{set: set, keys: keys, local: keys.Store().Stale(), fn: fn}
 	e.failures = restart.NewTracker(set.manager.log, func(key string) string { return fmt.Sprintf("the key %q of %q", key, name) })
 	defer node.AddProblems(e.failures.Problems)()
 
@@ -66,7 +67,7 @@ func Each[T any](ctx context.Context, node Node, name string, keys *kv.View[T], 
 	watched := make(chan error, 1)
 	go func() {
 		defer stop()
-		watched <- indexKeys(ctx, e.keys, &e.index)
+		watched <- e.index.follow(ctx, e.local, keys.Prefix())
 	}()
 
 	err := set.Run(ctx, e.runShard)
@@ -87,7 +88,8 @@ func FromContext(ctx context.Context) *Shard {
 // each is a call of Each.
 type each[T any] struct {
 	set      *Set
-	keys     *kv.View[T] // reads this node's copy
+	keys     *kv.View[T]
+	local    *kv.Store // reads this node's copy
 	fn       func(context.Context, string, T) error
 	index    keyIndex
 	failures *restart.Tracker
@@ -126,24 +128,24 @@ func (e *each[T]) runShard(ctx context.Context, s *Shard) error {
 		case <-changed:
 		}
 
-		for key := range bucket.takeChanged() {
+		for key := range bucket.takeChanged(calls) {
 			// The watch may lag. This node's copy has the shard's lock, so it also has every value that
 			// an earlier owner has seen.
-			item, err := e.keys.Get(ctx, key)
-			if item.Revision == 0 && !errors.Is(err, kv.ErrNotFound) {
+			entry, err := e.local.Get(ctx, e.keys.Prefix()+key)
+			if err != nil && !errors.Is(err, kv.ErrNotFound) {
 				return err
 			}
-			if !e.settle(calls, key, item.Entry) {
+			if !e.settle(calls, key, entry) {
 				continue
 			}
 
-			c := &keyCall{entry: item.Entry, done: make(chan struct{})}
+			c := &keyCall{entry: entry, done: make(chan struct{})}
 			calls[key] = c
 			var callCtx context.Context
 			callCtx, c.cancel = leasectx.WithCancelCause(ctx)
 			running.Go(func() {
 				defer bucket.mark(key)
-				e.call(callCtx, c, item, err)
+				e.call(callCtx, key, c)
 			})
 		}
 	}
@@ -186,23 +188,26 @@ func (e *each[T]) forget(key string, c *keyCall) {
 	}
 }
 
-// call runs the function unless the value is undecodable, and pauses after a failure.
-func (e *each[T]) call(ctx context.Context, c *keyCall, item kv.Item[T], undecodable error) {
+// call decodes the value and runs the function, and pauses after a failure. The codec is the
+// program's code too, so its panic is a failure of this key.
+func (e *each[T]) call(ctx context.Context, key string, c *keyCall) {
 	defer close(c.done)
 	defer c.cancel(nil)
 
-	err := undecodable
-	if err == nil && ctx.Err() == nil {
-		err = e.failures.Call(item.Key, func() error {
-			ctx, cancel := leasectx.WithCancel(ctx) // ends before the pause
-			defer cancel()
-			return e.fn(ctx, item.Key, item.Value)
-		})
-	}
+	err := e.failures.Call(key, func() error {
+		value, err := e.keys.Value(key, kv.OpResult{Found: true, Value: c.entry.Value, Revision: c.entry.Revision})
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+
+		ctx, cancel := leasectx.WithCancel(ctx) // ends before the pause
+		defer cancel()
+		return e.fn(ctx, key, value)
+	})
 
 	if c.failed = err != nil && ctx.Err() == nil; c.failed {
-		wakeup.Sleep(ctx, e.failures.Failed(item.Key, err))
+		wakeup.Sleep(ctx, e.failures.Failed(key, err))
 	} else {
-		e.failures.Forget(item.Key)
+		e.failures.Forget(key)
 	}
 }

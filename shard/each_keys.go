@@ -20,42 +20,44 @@ type keyBucket struct {
 	mu      sync.Mutex // guards the fields below
 	keys    map[string]bool
 	changed map[string]bool // the keys that the owner must read again; nil unless this worker is the owner
-	wake    chan struct{}   // has a value if changed is not empty
+	synced  bool            // the watch has started over, so the owner must read the keys of all its calls
+	wake    chan struct{}   // has a value if the owner has something to read
 }
 
-// indexKeys keeps the index current until ctx ends. It fails only if the view is invalid.
-func indexKeys[T any](ctx context.Context, keys *kv.View[T], index *keyIndex) error {
+// follow keeps the index current until ctx ends. It fails only if the prefix is invalid.
+func (x *keyIndex) follow(ctx context.Context, store *kv.Store, prefix string) error {
 	for backoff := (retry.Backoff{Min: minJoinPause, Max: maxJoinPause}); ; {
-		for change, err := range keys.Watch(ctx, 0) {
-			switch change.Kind { // an undecodable value has a kind too
+		for change, err := range store.Watch(ctx, prefix, 0) {
+			if errors.Is(err, ErrInvalid) {
+				return err
+			}
+
+			switch change.Kind {
 			case kv.Written, kv.Deleted, kv.Expired:
-				index[Of(change.Key, eachCount)].set(strings.Clone(change.Key), change.Kind == kv.Written)
-			case kv.Resync:
-				index.clear()
-			default:
-				if errors.Is(err, ErrInvalid) {
-					return err
-				}
+				key := strings.Clone(change.Key[len(prefix):])
+				x[Of(key, eachCount)].set(key, change.Kind == kv.Written)
+			case kv.Synced: // the stream does not name the keys that were deleted before
+				x.update(func(b *keyBucket) {
+					b.synced = true
+					wakeup.Signal(b.wake)
+				})
+			default: // a Resync, or an error that ends the stream
+				x.update(func(b *keyBucket) { b.keys = nil })
 			}
 		}
 
-		if !backoff.Sleep(ctx) { // the watch could not begin, or the node has ended
+		if !backoff.Sleep(ctx) {
 			return nil
 		}
-		index.clear()
 	}
 }
 
-// clear forgets all keys. The owners read them again, and so keep the calls that are still valid.
-func (x *keyIndex) clear() {
+// update calls fn with each bucket, under its mutex.
+func (x *keyIndex) update(fn func(*keyBucket)) {
 	for i := range x {
-		b := &x[i]
-		b.mu.Lock()
-		for key := range b.keys {
-			b.markLocked(key)
-		}
-		b.keys = nil
-		b.mu.Unlock()
+		x[i].mu.Lock()
+		fn(&x[i])
+		x[i].mu.Unlock()
 	}
 }
 
@@ -102,13 +104,18 @@ func (b *keyBucket) open() <-chan struct{} {
 	return b.wake
 }
 
-// takeChanged returns the keys that have changed since the last call.
-func (b *keyBucket) takeChanged() map[string]bool {
+// takeChanged returns the keys that may have changed since the last call. calls are the owner's.
+func (b *keyBucket) takeChanged(calls map[string]*keyCall) map[string]bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	changed := b.changed
-	b.changed = make(map[string]bool)
+	if b.synced {
+		for key := range calls {
+			changed[key] = true
+		}
+	}
+	b.changed, b.synced = make(map[string]bool), false
 	return changed
 }
 

@@ -30,8 +30,11 @@ type keyWorker struct {
 func (w *keyWorker) Encode(value string) ([]byte, error) { return []byte(value), nil }
 
 func (w *keyWorker) Decode(data []byte) (string, error) {
-	if w.decodes.Add(1); string(data) == "garbage" {
+	switch w.decodes.Add(1); string(data) {
+	case "garbage":
 		return "", errors.New("no value")
+	case "poison":
+		panic("in the codec")
 	}
 	return string(data), nil
 }
@@ -147,10 +150,10 @@ func TestEachRestartsOnlyTheFailedKey(t *testing.T) {
 		w.commit(w.keys.OpSet(neighbor, "1"))
 		w.want(time.Second, "start "+neighbor+"=1")
 
-		for value, cause := range map[string]string{"fail": "on purpose", "panic": "panic: on purpose", "garbage": "cannot be decoded"} {
+		for value, cause := range map[string]string{"fail": "on purpose", "panic": "panic: on purpose", "garbage": "cannot be decoded", "poison": "in the codec"} {
 			w.commit(w.keys.OpSet("a", value))
 			starts := w.take(time.Minute)
-			if value != "garbage" && (len(starts) < 6 || len(starts) > 8) || slices.ContainsFunc(starts, func(e string) bool { return e != "start a="+value }) {
+			if strings.HasSuffix(cause, "on purpose") && (len(starts) < 6 || len(starts) > 8) || slices.ContainsFunc(starts, func(e string) bool { return e != "start a="+value }) {
 				t.Errorf("%s: %q", value, starts)
 			}
 			if p := w.problems(); !strings.Contains(p, `the key "a" of "tenants" has failed`) || !strings.Contains(p, cause) {
@@ -194,7 +197,7 @@ func TestEachWithManyKeys(t *testing.T) {
 
 		w.decodes.Store(0)
 		w.commit(w.keys.OpSet("a", "2"))
-		if w.want(time.Minute, "end a=1: shard: the key has changed", "start a=2"); w.decodes.Load() > 3 {
+		if w.want(time.Minute, "end a=1: shard: the key has changed", "start a=2"); w.decodes.Load() != 1 {
 			t.Errorf("one change reads %d values", w.decodes.Load())
 		}
 

@@ -36,7 +36,8 @@ fails.
 With --by-pid on all members, the waiting member whose agent has the lowest PID is next.
 With --preempt, it also takes over from an active member with a higher PID, once its agent
 has been ready for that time. The active member stops first, and joins again. Each attempt
-doubles the time, so that a member that keeps failing causes no flapping.
+doubles the time, so that a member that keeps failing causes no flapping. Both flags
+need the address of only one agent, the member's own.
 
 --start is a shell command. It runs when this member becomes one of the first, and again
 whenever its rank or the leader has changed, one run at a time. --stop runs when the

@@ -97,6 +97,26 @@ func (f FloatingIP) Lead(ctx context.Context, node Node, name string, fn func(co
 	}
 }
 
+// Leader returns a function for Replica.Lead of package replica, with one leader. It associates the address with this
+// server, and then calls fn. If it cannot get the address, it fails, so that another replica leads. Unlike with
+// [FloatingIP.Lead] in Replica.Go, no error stops the replica.
+func (f FloatingIP) Leader(node Node, fn func(context.Context) error) func(context.Context) error {
+	f.FixedIP = cmp.Or(f.FixedIP, node.Self().Host())
+	return func(ctx context.Context) error {
+		finding, cancel := context.WithTimeout(ctx, associateTimeout)
+		defer cancel()
+
+		port, err := f.port(finding)
+		if err == nil {
+			err = f.follow(ctx, node, port)
+		}
+		if err != nil {
+			return f.wrap(err)
+		}
+		return fn(ctx)
+	}
+}
+
 // follow associates the address with the leader's port.
 func (f FloatingIP) follow(ctx context.Context, node Node, port string) error {
 	ctx, cancel := context.WithTimeout(ctx, associateTimeout)

@@ -82,6 +82,18 @@ func (t *Tracker) Failed(name string, err error) (pause time.Duration) {
 	return pause
 }
 
+// Prolong keeps a streak from ending for another calmTime, because the cause may still be there.
+func (t *Tracker) Prolong(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	now := time.Now()
+	if s := t.streaks[name]; now.Before(s.end) && s.end.Sub(now) < calmTime {
+		s.end = now.Add(calmTime)
+		t.streaks[name] = s
+	}
+}
+
 // Forget ends the streak of a function.
 func (t *Tracker) Forget(name string) {
 	t.mu.Lock()

@@ -120,7 +120,7 @@ func (o *Owner) track() (done func()) {
 }
 
 func (o *Owner) join(ctx context.Context, groupName, name string, data []byte, _ time.Duration) (service.Member, error) {
-	member, err := group.NewGroup(o.queues, 0, nil, groupName).Join(ctx, group.Name(name), group.Data(data))
+	member, err := group.NewGroup(o.queues, 0, queue.Preemption{}, groupName).Join(ctx, group.Name(name), group.Data(data))
 	if err != nil {
 		return service.Member{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"time"
@@ -19,9 +20,12 @@ const (
 	// MinPreemption is the shortest Preemption.After, and the interval of the checks for readiness.
 	MinPreemption = time.Second
 	// maxDoubled limits the doubling of Preemption.After.
-	maxDoubled = 24 * time.Hour
-	// minMemory is the least time for which the cluster remembers a member's attempts.
+	maxDoubled = time.Hour
+	// minMemory is the least time for which the cluster remembers a member's attempts. It forgets them
+	// when the member has led for that long.
 	minMemory = 10 * time.Minute
+	// warnAfter is the number of attempts from which a member logs why it waits.
+	warnAfter = 2
 	// stepTimeout limits a check for readiness together with the commands that follow it.
 	stepTimeout = 5 * time.Second
 
@@ -36,6 +40,8 @@ type Preemption struct {
 	After time.Duration
 	// Ready returns nil if the node is ready. It blocks until ctx ends at most.
 	Ready func(ctx context.Context) error
+	// Log gets a warning if earlier attempts delay the member.
+	Log *slog.Logger
 }
 
 // OrderByPID makes r the request for a member of a group with that many leaders, whose waiting
@@ -63,21 +69,31 @@ type standing struct {
 	attempts int
 }
 
-// preempt runs until the slot leads, or its context ends.
-func (s *Slot) preempt(p Preemption, pid uint64) {
+// preempt runs until the slot has led for a while, or its context ends.
+func (s *Slot) preempt(preemption Preemption, pid uint64) {
 	key := fmt.Sprintf("kith/preempted/%.100s/%d", s.name.name, pid) // a long name must fit, too
-	(&preemptor{p, s, key}).run(s.ctx)
+	p := &preemptor{preemption, s, key}
+
+	attempts := p.look().attempts
+	if attempts > 0 { // a member that keeps restarting must not outlast the memory of its attempts
+		p.record(s.ctx, attempts)
+	}
+	if attempts >= warnAfter {
+		p.Log.Warn("earlier attempts delay this member's preemption", "group", s.name.name,
+			"attempts", attempts, "delay", p.delay(attempts), "remedy", "kith rm "+key)
+	}
+
+	p.awaitLead(s.ctx)
+	if p.look().attempts > 0 && wakeup.Sleep(s.ctx, minMemory) {
+		p.write(s.ctx, &statepb.Op{Kind: statepb.Op_DELETE, Key: key}) // if that fails, the key expires
+	}
 }
 
-func (p *preemptor) run(ctx context.Context) {
+// awaitLead preempts until the slot leads, or ctx ends.
+func (p *preemptor) awaitLead(ctx context.Context) {
 	r := p.slot.manager.replica
 	changed, cancel := replica.SubscribeName(r, p.slot.name.name)
 	defer cancel()
-
-	// A member that keeps restarting must not outlast the memory of its attempts.
-	if attempts := p.look().attempts; attempts > 0 {
-		p.record(ctx, attempts)
-	}
 
 	var readySince time.Time // zero while the node is not known to be ready
 	for now := p.look(); now.waits; now = p.look() {
@@ -122,13 +138,16 @@ func (p *preemptor) delay(attempts int) time.Duration {
 
 // record stores the number of attempts, and reports whether that has succeeded.
 func (p *preemptor) record(ctx context.Context, attempts int) bool {
-	set := &statepb.Op{
+	return p.write(ctx, &statepb.Op{
 		Kind:  statepb.Op_SET,
 		Key:   p.key,
 		Value: strconv.AppendInt(nil, int64(attempts), 10),
 		TtlMs: uint64(max(minMemory.Milliseconds(), 4*p.delay(attempts).Milliseconds())),
-	}
-	r, err := p.slot.manager.propose(ctx, &statepb.Command{Op: &statepb.Command_Txn{Txn: &statepb.Txn{Then: []*statepb.Op{set}}}})
+	})
+}
+
+func (p *preemptor) write(ctx context.Context, op *statepb.Op) bool {
+	r, err := p.slot.manager.propose(ctx, &statepb.Command{Op: &statepb.Command_Txn{Txn: &statepb.Txn{Then: []*statepb.Op{op}}}})
 	return err == nil && r.Code == statepb.Result_OK
 }
 

@@ -3,6 +3,7 @@ package replicatest
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 
@@ -87,7 +88,7 @@ func (n *Node) Lock(name string, options ...lock.Option) *lock.Lock {
 
 // Group returns a group, as kith.Node.Group does. The node is ready while Barrier succeeds.
 func (n *Node) Group(name string, options ...group.Option) *group.Group {
-	return group.NewGroup(n.queues, n.PID, n.Barrier, name, options...)
+	return group.NewGroup(n.queues, n.PID, queue.Preemption{Ready: n.Barrier, Log: slog.New(slog.DiscardHandler)}, name, options...)
 }
 
 // Delay stops the node from applying entries until Delay(false) or a Barrier.

@@ -43,14 +43,12 @@ func run(name, address string) error {
 		}
 		fmt.Printf("%s is ready\n", node.Name())
 
-		r.Go(func(ctx context.Context) error {
-			return ip.Lead(ctx, node, "web", func(ctx context.Context) error {
-				fmt.Printf("%s serves at %s\n", node.Name(), address)
-				<-ctx.Done() // a real service works here
-				fmt.Printf("%s has stopped\n", node.Name())
-				return nil
-			})
-		})
+		r.Lead(node.Group("web"), 1, ip.Leader(node, func(ctx context.Context) error {
+			fmt.Printf("%s serves at %s\n", node.Name(), address)
+			<-ctx.Done() // a real service works here
+			fmt.Printf("%s has stopped\n", node.Name())
+			return nil
+		}))
 		return r.Wait()
 	})
 }
