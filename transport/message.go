@@ -9,7 +9,8 @@ import (
 
 // Message is a request, a reply or a publication.
 type Message struct {
-	// Peer is the sender's name; empty if the sender is a client that is not a peer.
+	// Peer is the sender's name; empty if the sender is a client that is not a peer, also if
+	// another node has routed its request.
 	// Handlers need not set it in replies.
 	Peer string
 	// Subject is the subject of the request or the topic of the publication. Handlers need not set it in replies.
@@ -42,7 +43,7 @@ type Caller func(ctx context.Context, peer string, request Message) (reply Messa
 // reports that the request ran or may have run.
 //
 // It sees each attempt of [Messenger.Call]. If Call finds no node to ask, the peer is "", and next
-// returns Call's error at once.
+// returns Call's error at once. It does not see the requests that a node routes for a ZeroMQ client.
 type CallerMiddleware func(next Caller) Caller
 
 // CallOption changes one call. Nil means no option.

@@ -34,6 +34,8 @@ type peerConn struct {
 	takesRelayed atomic.Bool             // accepted: the subscriber understands kindRelay
 	hasRelayed   atomic.Bool             // accepted: the peer has sent publications to be passed on
 
+	socket subSocket // accepted: the subscriptions of a SUB socket
+
 	gotOneWay  lastUse     // accepted: it has carried messages from Send
 	unflushed  lastUse     // both: this node has sent something that Drain waits for
 	peerDrains atomic.Bool // dialed: see announceDrain
@@ -151,6 +153,7 @@ func (c *peerConn) Closed(err error) {
 		}
 		c.m.subscribers.remove(c)
 		c.m.subs.connClosed(c)
+		c.m.subs.socketClosed(c)
 		c.m.registry.connClosed(c)
 		c.m.directory.hubClosed(c)
 		c.m.relay.connClosed(c)
@@ -230,6 +233,12 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 		c.m.subs.deliverLag(c.remote.Name, h.id)
 	case kindRequest, kindSend:
 		return c.serveRequest(h, body)
+	case kindPlainRequest:
+		return c.servePlain(h, body)
+	case kindPlainSubscribe:
+		return c.m.subs.addSocket(c, string(h.subject))
+	case kindPlainUnsubscribe:
+		c.m.subs.removeSocket(c, string(h.subject))
 	case kindOpen:
 		return c.serveStream(h)
 	case kindCancel:

@@ -22,7 +22,7 @@ var errPrefixLimit = errors.New("kith: Limits.Prefixes is reached")
 // limitedItems names what packets of a kind add to a connection.
 func limitedItems(k kind) string {
 	switch k {
-	case kindSubscribe:
+	case kindSubscribe, kindPlainSubscribe:
 		return "subscriptions"
 	case kindOffer:
 		return "handlers"
@@ -41,7 +41,7 @@ func (c *peerConn) warn(message string, attributes ...any) {
 // reportLimit reports that this node has refused a packet with errPrefixLimit.
 func (c *peerConn) reportLimit(h head) {
 	c.warn("a connection exceeds Limits.Prefixes", "refused", limitedItems(h.kind), "limit", c.m.config.Limits.Prefixes)
-	if h.kind != kindSubscribe || c.takesRelayed.Load() { // clients know no kindRefused
+	if isSubscribe := h.kind == kindSubscribe || h.kind == kindPlainSubscribe; !isSubscribe || c.takesRelayed.Load() { // clients know no kindRefused
 		c.sendFromReceiver(packet{kind: kindRefused, id: h.id, value: uint32(h.kind)})
 	}
 }

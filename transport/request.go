@@ -61,6 +61,10 @@ func (m *Messenger) countFailure(reply Message, err error) (Message, error) {
 
 // intercept passes a request through the middleware to send, whose errors have an outcome.
 func (m *Messenger) intercept(ctx context.Context, peer string, request Message, send Caller) (Message, error) {
+	if m.isRouted(ctx) { // middleware could give a client's request the credentials of this node
+		return send(ctx, peer, request)
+	}
+
 	// A middleware may return an error of its own after the handler has run.
 	var sent atomic.Uint32 // the highest outcome of an attempt; Unknown during one
 	next := func(ctx context.Context, peer string, request Message) (Message, error) {
@@ -90,7 +94,11 @@ func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message,
 	var conn *peerConn
 	err = m.call(ctx, peer, failFast, func(c *peerConn) (sent bool, err error) {
 		conn = c
-		a, sent = c.request(ctx, request)
+		if m.isRouted(ctx) {
+			a, sent = c.requestRouted(ctx, request)
+		} else {
+			a, sent = c.request(ctx, request)
+		}
 		return sent, a.err
 	})
 	if err != nil {

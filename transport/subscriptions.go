@@ -204,13 +204,20 @@ func (t *subscriptions) deliver(c *peerConn, publisher string, h head, body []by
 	}
 
 	topic := c.topicOf(h)
-	var buffer [4]*Subscription
+	var buffer [16]*Subscription
 	t.mu.RLock()
 	matching := t.index.match(buffer[:0], topic)
 	t.mu.RUnlock()
 	d := delivery{message: Message{Peer: publisher, Subject: topic, Header: h.header(), Body: body}}
+	var forSockets []byte // a head
 	for _, s := range matching {
-		if !s.exact || s.prefix == topic {
+		switch {
+		case s.socket != nil:
+			if forSockets == nil {
+				forSockets, _ = packet{kind: kindPublish, subject: topic}.appendHead(make([]byte, 0, fixedHead+len(topic)))
+			}
+			_ = s.socket.sendPublished(Packet{forSockets, body}) // a SUB socket cannot learn of a loss
+		case !s.exact || s.prefix == topic:
 			s.push(d)
 		}
 	}

@@ -60,6 +60,14 @@ const (
 	kindRefused // id, value = the kind of a packet that exceeds Limits.Prefixes
 )
 
+// Package peering makes these packets of the messages of plain sockets; see plain.go. They are never
+// on the wire, where a client's head cannot begin with such a byte.
+const (
+	kindPlainRequest     kind = 32 + iota // as kindRequest, with a time limit; header = node, leader or shard
+	kindPlainSubscribe                    // subject = prefix
+	kindPlainUnsubscribe                  // subject = prefix
+)
+
 const (
 	// wantsRelayed is the value of kindSubscribe from nodes that understand kindRelay.
 	wantsRelayed = 1

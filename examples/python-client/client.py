@@ -1,116 +1,67 @@
 #!/usr/bin/env python3
-"""A client for kith nodes that needs only pyzmq (Debian: python3-zmq).
+"""Talks to a kith cluster with stock ZeroMQ sockets (pip install pyzmq, or Debian's python3-zmq).
 
-    client.py tcp://127.0.0.1:6000 call SUBJECT [BODY]
-    client.py tcp://127.0.0.1:6000 subscribe PREFIX [COUNT]
+    client.py NODE call SUBJECT [BODY [OPTION...]]   one request, such as: call flush "" leader=db
+    client.py NODE map SUBJECT BODY...               several requests at the same time
+    client.py NODE subscribe PREFIX                  the publications of all nodes
+    client.py NODE broker ENDPOINT                   passes on the requests that arrive at ENDPOINT
 
-Use the node's message port ("port" in the peers file), not its control port.
-If the cluster has a key, set these environment variables for CURVE encryption:
-KITH_SERVER_KEY, KITH_CLIENT_KEY (public) and KITH_CLIENT_SECRET.
-docs/reference/wire.md explains the format.
+NODE is the message port of any node ("port" in the peers file), such as tcp://127.0.0.1:6000.
+If the cluster has a key, set the variables that `kith keygen curve NAME` prints, and start the
+nodes with KITH_MESSAGE_CLIENTS=NAME. docs/reference/wire.md is the reference.
 """
 import os
-import struct
 import sys
-import time
 
 import zmq
 
-REQUEST, REPLY, ERROR, PUBLICATION, SUBSCRIBE, SUBSCRIBED, LAG = 1, 2, 3, 6, 7, 9, 10
-REFUSAL, OURS = 132, 128  # 128 and above are internal to nodes
-RENEW = 1.0  # seconds between two repetitions of a subscription
+context = zmq.Context()
 
 
-class Failed(Exception):
-    pass
+def connect(kind, node, timeout_ms=-1):
+    socket = context.socket(kind)
+    socket.linger = 0
+    socket.immediate = 1  # otherwise a request waits for the node, and runs after its caller has given up
+    socket.sndtimeo = socket.rcvtimeo = timeout_ms
+    if "KITH_SERVER_KEY" in os.environ:
+        socket.curve_serverkey = os.environ["KITH_SERVER_KEY"].encode()
+        socket.curve_publickey = os.environ["KITH_CLIENT_KEY"].encode()
+        socket.curve_secretkey = os.environ["KITH_CLIENT_SECRET"].encode()
+    socket.connect(node)
+    return socket
 
 
-class Node:
-    def __init__(self, endpoint, timeout=10.0):
-        self.timeout = timeout
-        self.socket = zmq.Context.instance().socket(zmq.DEALER)
-        self.socket.linger = 0
-        # Queue nothing without a connection, or a request would run long after its caller gave up.
-        self.socket.immediate = 1
-        if "KITH_SERVER_KEY" in os.environ:
-            self.socket.curve_serverkey = os.environ["KITH_SERVER_KEY"].encode()
-            self.socket.curve_publickey = os.environ["KITH_CLIENT_KEY"].encode()
-            self.socket.curve_secretkey = os.environ["KITH_CLIENT_SECRET"].encode()
-        self.socket.connect(endpoint)
-        self.last = 0
-
-    def wait(self, event, deadline):
-        """Waits until the socket can send or receive, and returns the milliseconds that are left."""
-        left = deadline - time.monotonic()
-        if left <= 0 or not self.socket.poll(int(left * 1000) + 1, event):
-            raise zmq.Again()
-        return max(1, int((deadline - time.monotonic()) * 1000))
-
-    def send(self, kind, subject, deadline, body=b""):
-        left = self.wait(zmq.POLLOUT, deadline)
-        value = left if kind == REQUEST else 0
-        self.last += 1
-        name = subject.encode()
-        head = struct.pack(">BBQIH", kind, 0, self.last, value, len(name)) + name
-        self.socket.send_multipart([head, body], zmq.NOBLOCK)
-        return self.last
-
-    def receive(self, deadline):
-        while True:
-            self.wait(zmq.POLLIN, deadline)
-            head, *body = self.socket.recv_multipart(zmq.NOBLOCK)
-            if head[0] == REFUSAL:
-                raise Failed("refused: " + head[2:].decode(errors="replace"))
-            if head[0] < OURS:
-                break
-        kind, _, id, value, length = struct.unpack_from(">BBQIH", head)
-        return kind, id, value, head[16:16 + length].decode(errors="replace"), b"".join(body)
-
-    def call(self, subject, body=b""):
-        """Sends a request and returns the reply. After zmq.Again, the handler may have run."""
-        deadline = time.monotonic() + self.timeout
-        sent = self.send(REQUEST, subject, deadline, body)
-        while True:
-            kind, id, status, code, reply = self.receive(deadline)
-            if id == sent and kind == REPLY:
-                return reply
-            if id == sent and kind == ERROR:
-                raise Failed(f"status {status} {code}: {reply.decode(errors='replace')}")
-
-    def subscribe(self, prefix):
-        """Yields the topic and body of each publication; the topic is None if some were lost."""
-        disconnects = self.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED)
-        give_up, subscribed = time.monotonic() + self.timeout, False
-        while subscribed or time.monotonic() < give_up:
-            # A subscription ends with its connection, which ZeroMQ replaces silently. Repeating the
-            # subscription also reveals a connection to a host that has lost power.
-            renewal = time.monotonic() + RENEW
-            try:
-                self.send(SUBSCRIBE, prefix, renewal)
-                while True:
-                    kind, id, _, topic, body = self.receive(renewal)
-                    if kind == PUBLICATION:
-                        yield topic, body
-                    elif kind == LAG:
-                        yield None, str(id).encode()
-                    elif kind == SUBSCRIBED:
-                        if drain(disconnects) and subscribed:
-                            yield None, b"connection"
-                        elif not subscribed:
-                            print("subscribed", flush=True)
-                        subscribed = True
-            except zmq.Again:
-                pass
-        raise zmq.Again()
+def call(node, subject, body=b"", *options):
+    req = connect(zmq.REQ, node, 30_000)
+    req.send_multipart([subject, body, *options])
+    status, reply = req.recv_multipart()
+    if status != b"ok":
+        sys.exit(f"{status.decode()}: {reply.decode(errors='replace')}")
+    show(reply)
 
 
-def drain(socket):
-    """Discards the waiting messages, and returns whether there were any."""
-    found = False
-    while socket.poll(0):
-        socket.recv_multipart()
-        found = True
-    return found
+def call_each(node, subject, *bodies):
+    dealer = connect(zmq.DEALER, node, 30_000)
+    for index, body in enumerate(bodies):
+        dealer.send_multipart([b"%d" % index, b"", subject, body])
+    for _ in bodies:  # in any order
+        index, _, status, reply = dealer.recv_multipart()
+        show(index, status, reply)
+
+
+def subscribe(node, prefix):
+    sub = connect(zmq.SUB, node)
+    sub.subscribe(prefix)
+    print("subscribed; waiting for publications", file=sys.stderr)
+    while True:
+        topic, body = sub.recv_multipart()
+        show(topic, body)
+
+
+def broker(node, endpoint):
+    front = context.socket(zmq.ROUTER)
+    front.bind(endpoint)  # programs that reach it have the rights of this client
+    zmq.proxy(front, connect(zmq.DEALER, node))
 
 
 def show(*parts):
@@ -119,23 +70,11 @@ def show(*parts):
     sys.stdout.buffer.flush()
 
 
-def main(endpoint, verb, subject, extra=None):
-    node = Node(endpoint)
-    if verb == "call":
-        show(node.call(subject, os.fsencode(extra or "")))
-    else:
-        for n, (topic, body) in enumerate(node.subscribe(subject), 1):
-            show(b"lost" if topic is None else topic.encode(), body)
-            if extra and n == int(extra):
-                return
-
-
 if __name__ == "__main__":
-    if len(sys.argv) not in (4, 5) or sys.argv[2] not in ("call", "subscribe"):
+    verbs = {"call": call, "map": call_each, "subscribe": subscribe, "broker": broker}
+    if len(sys.argv) < 4 or sys.argv[2] not in verbs:
         sys.exit(__doc__)
     try:
-        main(*sys.argv[1:])
+        verbs[sys.argv[2]](sys.argv[1], *map(os.fsencode, sys.argv[3:]))
     except zmq.Again:
-        sys.exit("timeout: wrong address, wrong keys, or no answer")
-    except Failed as failure:
-        sys.exit(str(failure))
+        sys.exit("no answer: check the address and the keys; the node's log names a rejected client")

@@ -6,9 +6,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,8 +14,6 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/need"
-	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -29,7 +24,11 @@ type server struct {
 	endpoint string
 	key      clusterkey.Key
 	client   clusterkey.CurvePair
+	takesSUB bool
 }
+
+// maxBody is the limit of a server for bodies.
+const maxBody = 2 << 20
 
 // eachServer runs a test with a server of each engine, without and with a key.
 func eachServer(t *testing.T, test func(t *testing.T, s *server)) {
@@ -41,8 +40,13 @@ func eachServer(t *testing.T, test func(t *testing.T, s *server)) {
 
 func newServer(t *testing.T, newEngine constructor, key clusterkey.Key) *server {
 	t.Helper()
+	return newNamedServer(t, "alpha", newEngine, key)
+}
+
+func newNamedServer(t *testing.T, name string, newEngine constructor, key clusterkey.Key) *server {
+	t.Helper()
 	e := newEngine(zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: key, Clients: []string{"dashboard"}})
-	m, err := transport.New(transport.Config{Name: "alpha", Engine: e})
+	m, err := transport.New(transport.Config{Name: name, Engine: e, Limits: transport.Limits{Message: maxBody}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,6 +64,7 @@ func newServer(t *testing.T, newEngine constructor, key clusterkey.Key) *server 
 		t.Fatal(err)
 	}
 	s := &server{Messenger: m, endpoint: e.(interface{ Endpoint() string }).Endpoint(), key: key}
+	_, s.takesSUB = e.(*zmtp.Engine)
 	if !key.IsZero() {
 		s.client = key.CurveClient("dashboard")
 	}
@@ -214,51 +219,4 @@ func (s *socket) monitor(events libzmq.Event) *libzmq.Socket {
 	s.t.Cleanup(func() { _ = s.Monitor("", 0); monitor.Close() })
 	s.must(errors.Join(monitor.SetRcvtimeo(20*time.Second), monitor.Connect("inproc://monitor")))
 	return monitor
-}
-
-// TestPythonClient runs examples/python-client, if pyzmq is installed.
-func TestPythonClient(t *testing.T) {
-	python := need.Pyzmq(t)
-	script, err := filepath.Abs("../../examples/python-client/client.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	eachServer(t, func(t *testing.T, m *server) {
-		run := func(args ...string) *exec.Cmd {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			t.Cleanup(cancel)
-			cmd := exec.CommandContext(ctx, python, append([]string{script, m.endpoint}, args...)...)
-			if !m.key.IsZero() {
-				cmd.Env = append(os.Environ(), "KITH_SERVER_KEY="+m.key.CurveServer().Public,
-					"KITH_CLIENT_KEY="+m.client.Public, "KITH_CLIENT_SECRET="+m.client.Secret)
-			}
-			return cmd
-		}
-		if out, err := run("call", "shout", "hey").CombinedOutput(); err != nil || string(out) != "HEY\n" {
-			t.Errorf("call: %v, %q", err, out)
-		}
-		if out, err := run("call", "shout").CombinedOutput(); err == nil || string(out) != "status 1 empty: nothing to shout\n" {
-			t.Errorf("a call that fails: %v, %q", err, out)
-		}
-
-		echo := func(_ context.Context, r transport.Message) (transport.Message, error) {
-			return transport.Message{Body: r.Body}, nil
-		}
-		if err := m.Handle("binary", echo); err != nil {
-			t.Fatal(err)
-		}
-		if out, err := run("call", "binary", "\xff").CombinedOutput(); err != nil || string(out) != "\xff\n" {
-			t.Errorf("a call with binary data: %v, %q", err, out)
-		}
-
-		subscriber := process.Start(t, run("subscribe", "news.", "2"))
-		subscriber.AwaitLine(t, "subscribed")
-		for _, topic := range []string{"news.a 1", "gossip -", "news.b \xff"} {
-			topic, body, _ := strings.Cut(topic, " ")
-			_, _ = m.Publish(t.Context(), topic, []byte(body))
-		}
-		if err := subscriber.Wait(); err != nil || subscriber.Stdout.String() != "subscribed\nnews.a 1\nnews.b \xff\n" {
-			t.Errorf("subscribe: %v, %q", err, &subscriber.Stdout)
-		}
-	})
 }

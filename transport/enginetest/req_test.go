@@ -46,18 +46,15 @@ func TestREQ(t *testing.T) {
 	})
 }
 
-// TestREQOtherMessages: each message that has no reply gets an error, and the socket remains usable.
+// TestREQOtherMessages: each binary message that has no reply gets an error, and the socket remains usable.
 func TestREQOtherMessages(t *testing.T) {
 	eachREQ(t, func(t *testing.T, m *server, s *socket) {
 		for _, tc := range []struct {
 			frames []any
 			cause  string
 		}{
-			{[]any{"hello"}, "head of 5 bytes"},
-			{[]any{""}, "head of 0 bytes"},
-			{[]any{"", ""}, "head of 0 bytes"},
-			{[]any{"ping", "body"}, "head of 4 bytes"},
-			{[]any{`{"subject": "shout", "body": "hey"}`}, "malformed"},
+			{[]any{"\x01head"}, "head of 5 bytes"},
+			{[]any{"\x01", "body"}, "head of 1 bytes"},
 			{[]any{head(1, 0, 0, "shout"), "hey"}, "id 0"},
 			{[]any{head(5, 1, 0, "shout"), "hey"}, "kind 5"},
 			{[]any{head(7, 2, 0, "")}, "kind 7"},

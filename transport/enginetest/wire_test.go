@@ -124,7 +124,7 @@ func testHello(t *testing.T, newEngine constructor, key clusterkey.Key) {
 		{other, peering.RefusedVersion},
 		{[]byte{peering.FrameHello}, peering.RefusedVersion},
 		{[]byte{peering.FrameBundle, 1, 2, 3}, peering.RefusedNoHello},
-		{[]byte{255}, peering.RefusedNoHello},
+		{[]byte{191}, peering.RefusedNoHello},
 		{[]byte{}, peering.RefusedMalformed},
 	} {
 		dial(c.frame).refused(c.why)

@@ -6,7 +6,11 @@
 // connection, because reconnecting in libzmq is disabled; a socket monitor reports its end, and the node dials
 // again with a new socket. One goroutine uses all sockets; others give it functions to run.
 //
-// libzmq limits neither the number of connections nor what a client sends before it has authenticated, and a
-// ROUTER does not see the end of a connection. So in a fleet, a node needs up to 2.5 seconds to
-// notice that a caller has crashed. Otherwise this engine behaves like zmtp, and a cluster can mix both.
+// A cluster can mix this engine with zmtp. It differs in what libzmq's sockets do not allow:
+//
+//   - A SUB socket cannot connect, because the port is a ROUTER.
+//   - A client's frame of more than about 1 MiB closes its connection, without an answer.
+//   - Neither the number of connections is limited, nor what a client sends before it has authenticated.
+//   - A ROUTER does not see the end of a connection. In a fleet, a node needs up to 2.5 seconds to notice
+//     that a caller has crashed. A plain request, or one through a broker, continues without its client.
 package zmq

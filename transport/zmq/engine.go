@@ -36,6 +36,7 @@ type Engine struct {
 	// The loop's goroutine owns what follows.
 	router *libzmq.Socket
 	routes map[string]*route // accepted connections, by routing ID
+	kept   int               // how many routes the last run of forgetIdleClients has left
 }
 
 // New returns an engine over libzmq, whose Start fails if libzmq was built without CURVE and there is a key.

@@ -59,8 +59,8 @@ func (l *link) send(m peering.Message) error {
 			return err
 		}
 	}
-	for _, frame := range m.Envelope.Frames() {
-		if _, err := l.socket.SendBytes(frame, libzmq.DONTWAIT|libzmq.SNDMORE); err != nil {
+	for frame := range m.Envelope.Frames() {
+		if _, err := l.socket.Send(frame, libzmq.DONTWAIT|libzmq.SNDMORE); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (l *link) send(m peering.Message) error {
 func (l *link) receive(frames [][]byte) error {
 	l.session.Heard()
 	err := l.session.Frame(frames[0], len(frames) > 1)
-	for err == nil && l.session.InEnvelope() {
+	for err == nil && l.session.NextFrameLimit() > 0 {
 		frames = frames[1:]
 		err = l.session.Frame(frames[0], len(frames) > 1)
 	}
@@ -125,16 +125,36 @@ func (e *Engine) receive() {
 			r = e.accept(id, metadata)
 		}
 		if err := r.receive(frames); err != nil {
-			if refusal := peering.Refusal(err); refusal != nil {
-				_ = r.send(peering.Message{Envelope: r.session.Envelope(), Frame: append(make([]byte, peering.Headroom), refusal...)})
+			if refusal, ok := r.session.Refusal(err); ok {
+				_ = r.send(refusal)
 			}
 			r.end(err)
 		}
 	}
 }
 
+// forgetIdleClients ends the sessions of idle clients whenever the number of sessions has doubled. A
+// ROUTER does not see them disconnect. The next message of such a client opens a new session.
+func (e *Engine) forgetIdleClients() {
+	if len(e.routes) < 2*e.kept+minForgotten {
+		return
+	}
+
+	for _, r := range e.routes {
+		if r.session.IsIdleClient() {
+			r.end(transport.ErrUnreachable)
+		}
+	}
+	e.kept = len(e.routes)
+}
+
+// minForgotten is the number of sessions below which idle clients keep theirs.
+const minForgotten = 64
+
 // accept creates the session for the first message of a connection.
 func (e *Engine) accept(id []byte, metadata map[string]string) *route {
+	e.forgetIdleClients()
+
 	r := &route{link{engine: e, socket: e.router, id: id}}
 	r.session = e.node.Accept(r, metadata["Peer-Address"])
 	r.session.SetSocketType(metadata["Socket-Type"])

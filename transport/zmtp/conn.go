@@ -106,7 +106,7 @@ func (c *conn) Run(s *peering.Session) error {
 	}
 	s.End(err)
 	writing.Wait()
-	if refusal := peering.Refusal(err); refusal != nil && !c.dialed && c.out.err == nil {
+	if refusal, ok := s.Refusal(err); ok && !c.dialed && c.out.err == nil {
 		c.refuse(refusal)
 	}
 	return err
@@ -133,15 +133,9 @@ func (c *conn) write() {
 
 // refuse sends a last message and waits until the other end has closed the connection: closing it first
 // could discard the message.
-func (c *conn) refuse(refusal []byte) {
+func (c *conn) refuse(refusal peering.Message) {
 	c.tcp.SetDeadline(time.Now().Add(lingerTime))
-	envelope := appendEnvelope(nil, c.session.Envelope(), c.cipher)
-	if c.cipher != nil {
-		refusal = c.cipher.seal(envelope, 0, refusal)
-	} else {
-		refusal = append(appendHeader(envelope, 0, len(refusal)), refusal...)
-	}
-	if _, err := c.tcp.Write(refusal); err != nil {
+	if c.out.write([]peering.Message{refusal}) != nil {
 		return
 	}
 
@@ -163,10 +157,11 @@ func (c *conn) receive() error {
 		} else {
 			err = c.receivePlain(h, frames)
 		}
+		c.in.largest = c.session.NextFrameLimit()
 		switch {
 		case err != nil:
 			return err
-		case h.command, c.session.InEnvelope():
+		case h.command, c.in.largest > 0:
 		case h.more:
 			frames++
 		default:
@@ -222,7 +217,7 @@ func (c *conn) receiveSealed(outer header, frames int) (h header, err error) {
 	return h, nil
 }
 
-// deliver processes a command or the first frame of a message.
+// deliver processes a command, a frame of a client, or the first frame of a peer's message.
 func (c *conn) deliver(h header, frame []byte) error {
 	if !h.command {
 		return c.session.Frame(frame, h.more)
@@ -233,6 +228,8 @@ func (c *conn) deliver(h header, frame []byte) error {
 		return err
 	case name == "PING" && len(data) >= 2:
 		c.session.SendCommand(append([]byte("\x04PONG"), data[2:min(len(data), 18)]...))
+	case name == "SUBSCRIBE", name == "CANCEL":
+		return c.session.Subscribe(data, name == "CANCEL")
 	case name == "ERROR":
 		return errorOf(data)
 	}

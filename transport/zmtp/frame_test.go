@@ -156,7 +156,8 @@ func TestMetadata(t *testing.T) {
 		theirs, ours string
 		suits        bool
 	}{
-		{typeDealer, typeRouter, true}, {typeRouter, typeDealer, true}, {"REQ", typeRouter, true}, {"SUB", typeRouter, false},
+		{typeDealer, typeRouter, true}, {typeRouter, typeDealer, true}, {"REQ", typeRouter, true}, {"SUB", typePub, true},
+		{"SUB", typeDealer, false}, {"PUSH", typeRouter, false},
 	} {
 		if err := checkMetadata(appendMetadata(nil, test.theirs), test.ours); (err == nil) != test.suits {
 			t.Errorf("%s with %s: %v", test.theirs, test.ours, err)

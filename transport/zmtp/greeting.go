@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strings"
+
+	"github.com/kith-go/kith/transport/internal/peering"
 )
 
 // A greeting begins with a signature and the major version. libzmq sends the signature at once, and
@@ -61,7 +63,7 @@ func incompleteGreeting(begin []byte, mechanism string, cause error) error {
 func hasUsualSignature(greeting []byte) bool { return greeting[0] == 0xff && greeting[9] == 0x7f }
 
 // checkGreeting checks the other side's greeting, or a beginning that includes the signature. ZMTP 3.0
-// and 3.1 differ only in subscriptions, which nodes do not use.
+// and 3.1 differ only in the form of subscriptions, and nodes accept both.
 func checkGreeting(greeting []byte, mechanism string) error {
 	if greeting[0] != 0xff || greeting[9]&1 == 0 {
 		return errNotZeroMQ
@@ -90,11 +92,20 @@ func checkVersionAndMechanism(greeting []byte, mechanism string) error {
 	return nil
 }
 
-// The types of sockets that each side expects of the other.
+// The types of sockets as which a node appears.
 const (
 	typeRouter = "ROUTER"
 	typeDealer = "DEALER"
+	typePub    = "PUB"
 )
+
+// serverType returns the type with which an accepted connection answers the other side's metadata.
+func serverType(metadata []byte) string {
+	if theirs, _ := property(metadata, "Socket-Type"); peering.IsSubscriber(theirs) {
+		return typePub
+	}
+	return typeRouter
+}
 
 // The property with which both sides of a CURVE handshake agree to encrypt messages with AES-GCM.
 const (
@@ -140,7 +151,8 @@ func checkMetadata(metadata []byte, socketType string) error {
 		return err
 	case value == "":
 		return fmt.Errorf("%w: metadata without a socket type", errProtocol)
-	case value == typeRouter, value == typeDealer, value == "REQ" && socketType == typeRouter, value == "REP" && socketType == typeDealer:
+	case value == typeRouter, value == typeDealer, value == "REQ" && socketType == typeRouter, value == "REP" && socketType == typeDealer,
+		peering.IsSubscriber(value) && socketType == typePub:
 		return nil
 	}
 	return &mismatchError{fmt.Errorf("%w: a %.20s socket cannot connect to a %s", errProtocol, value, socketType), useDealer}

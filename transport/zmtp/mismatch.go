@@ -17,7 +17,7 @@ const (
 	useNull       = "this node has no cluster key: turn off CURVE and PLAIN in the client, or give this node the key"
 	useServerKey  = "give a client the server key that `kith keygen curve NAME` prints for this cluster, and a node the same cluster key"
 	useOwnKeyPair = "give the client both its public and its secret key from one run of `kith keygen curve NAME`"
-	useDealer     = "connect with a DEALER or REQ socket; a DEALER can also subscribe"
+	useDealer     = "connect with a REQ, DEALER or SUB socket"
 	followWire    = "compare the client with docs/reference/wire.md"
 )
 

@@ -105,7 +105,7 @@ func TestRejectedClientIsLogged(t *testing.T) {
 		{key, signature + "\x03", "mechanism is not CURVE", useCurve},
 		{key, signature + "\x01\x05\x00\x00", "ZMTP 2.0", useVersion3},
 		{clusterkey.Key{}, greetingOf("PLAIN"), "instead of NULL", useNull},
-		{clusterkey.Key{}, greetingOf(mechanismNull) + readyOf("SUB"), "a SUB socket", useDealer},
+		{clusterkey.Key{}, greetingOf(mechanismNull) + readyOf("PUSH"), "a PUSH socket", useDealer},
 		{clusterkey.Key{}, greetingOf(mechanismNull) + "\x00\x02hi", "not a command", followWire},
 	} {
 		withListener(t, tt.key, func(l listener) {
@@ -215,8 +215,8 @@ func TestRejectedLibzmqClientIsLogged(t *testing.T) {
 		{key, "DEALER", curve(other.CurveServer().Public, own.Secret), useServerKey},
 		{key, "DEALER", curve(server, other.CurveClient("dashboard").Secret), useOwnKeyPair},
 		{key, "DEALER", nil, useCurve},
-		{key, "SUB", curve(server, own.Secret), useDealer},
-		{clusterkey.Key{}, "SUB", nil, useDealer},
+		{key, "PUSH", curve(server, own.Secret), useDealer},
+		{clusterkey.Key{}, "PUSH", nil, useDealer},
 		{clusterkey.Key{}, "REQ", curve(server, own.Secret), useNull},
 		{clusterkey.Key{}, "DEALER", map[string]string{"plain_username": "ann"}, useNull},
 	}

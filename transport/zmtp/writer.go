@@ -6,8 +6,12 @@ import (
 	"github.com/kith-go/kith/transport/internal/peering"
 )
 
-// maxIdleMemory is how much memory for encryption a connection keeps.
-const maxIdleMemory = 256 << 10
+const (
+	// maxIdleMemory is how much memory for writing a connection keeps.
+	maxIdleMemory = 256 << 10
+	// maxJoined is the size from which a frame without encryption is written without a copy.
+	maxJoined = 1 << 10
+)
 
 // writer writes the messages of a session.
 type writer struct {
@@ -18,88 +22,86 @@ type writer struct {
 
 	rest    net.Buffers // what is being written
 	buffers net.Buffers // memory for rest
-	headers []byte      // of second frames
-	sealed  []byte
+	joined  []byte      // encrypted frames, or headers and small frames
 }
 
 // flush writes all messages that the session has.
 func (w *writer) flush() error {
 	for batch := w.session.Next(); len(batch) > 0; batch = w.session.Next() {
-		w.rest = w.buffers[:0]
-		if w.cipher != nil {
-			w.seal(batch)
-		} else {
-			w.frame(batch)
-		}
-		w.buffers = w.rest
-		if len(w.rest) == 1 { // cheaper than writev
-			_, w.err = w.tcp.Write(w.rest[0])
-		} else {
-			_, w.err = w.rest.WriteTo(w.tcp)
-		}
-		if w.err != nil {
-			return w.err
+		if err := w.write(batch); err != nil {
+			return err
 		}
 		w.session.Done(batch)
 	}
-	if cap(w.sealed) > maxIdleMemory {
-		w.sealed, w.cipher.plaintext = nil, nil
-		clear(w.buffers) // they refer to sealed
+	if cap(w.joined) > maxIdleMemory {
+		w.joined = nil
+		clear(w.buffers) // they refer to joined
+		if w.cipher != nil {
+			w.cipher.plaintext = nil
+		}
 	}
 	return nil
 }
 
-// frame adds headers to the messages, without copying them.
-func (w *writer) frame(batch []peering.Message) {
-	w.headers = w.headers[:0]
-	if need := len(batch) * maxHeader; cap(w.headers) < need {
-		w.headers = make([]byte, 0, need) // appending to it must not move it
-	}
-	for _, m := range batch {
-		if envelope := appendEnvelope(nil, m.Envelope, nil); envelope != nil {
-			w.rest = append(w.rest, envelope)
+// write writes messages, with one system call if possible.
+func (w *writer) write(batch []peering.Message) error {
+	w.rest, w.joined = w.buffers[:0], w.joined[:0]
+	begin := 0 // of the bytes in joined that rest does not have yet
+	endPart := func() {
+		if begin < len(w.joined) {
+			w.rest, begin = append(w.rest, w.joined[begin:]), len(w.joined)
 		}
-		if !m.Two {
-			flags := byte(0)
-			if m.Command {
-				flags = flagCommand
-			}
-			w.rest = append(w.rest, prependHeader(m.Frame, peering.Headroom, flags))
-			continue
-		}
-		begin := len(w.headers)
-		w.headers = appendHeader(w.headers, 0, len(m.Body))
-		w.rest = append(w.rest, prependHeader(m.Frame, peering.Headroom, flagMore), w.headers[begin:], m.Body)
 	}
-}
 
-// appendEnvelope appends the frames of an envelope, encrypted unless cipher is nil.
-func appendEnvelope(dst []byte, e peering.Envelope, cipher *cipher) []byte {
-	for _, frame := range e.Frames() {
-		if cipher != nil {
-			dst = cipher.seal(dst, sealedMore, frame)
+	for i := range batch {
+		m := &batch[i]
+		for frame := range m.Envelope.Frames() {
+			w.join(header{more: true}, []byte(frame))
+		}
+
+		h := header{more: m.Two, command: m.Command}
+		if w.cipher == nil && len(m.Frame) >= maxJoined {
+			endPart()
+			w.rest = append(w.rest, prependHeader(m.Frame, peering.Headroom, h.flags(flagMore, flagCommand)))
 		} else {
-			dst = append(appendHeader(dst, flagMore, len(frame)), frame...)
+			w.join(h, m.Frame[peering.Headroom:])
+		}
+
+		if w.cipher == nil && len(m.Body) >= maxJoined {
+			w.joined = appendHeader(w.joined, 0, len(m.Body))
+			endPart()
+			w.rest = append(w.rest, m.Body)
+		} else if m.Two {
+			w.join(header{}, m.Body)
 		}
 	}
-	return dst
+	endPart()
+
+	w.buffers = w.rest
+	if len(w.rest) == 1 { // cheaper than writev
+		_, w.err = w.tcp.Write(w.rest[0])
+	} else {
+		_, w.err = w.rest.WriteTo(w.tcp)
+	}
+	return w.err
 }
 
-// seal encrypts the messages into one buffer.
-func (w *writer) seal(batch []peering.Message) {
-	w.sealed = w.sealed[:0]
-	for _, m := range batch {
-		w.sealed = appendEnvelope(w.sealed, m.Envelope, w.cipher)
-		flags := byte(0)
-		switch {
-		case m.Command:
-			flags = sealedCommand
-		case m.Two:
-			flags = sealedMore
-		}
-		if w.sealed = w.cipher.seal(w.sealed, flags, m.Frame[peering.Headroom:]); m.Two {
-			w.sealed = w.cipher.seal(w.sealed, 0, m.Body)
-		}
+// join appends a frame with its header to joined.
+func (w *writer) join(h header, frame []byte) {
+	if w.cipher != nil {
+		w.joined = w.cipher.seal(w.joined, h.flags(sealedMore, sealedCommand), frame)
+	} else {
+		w.joined = append(appendHeader(w.joined, h.flags(flagMore, flagCommand), len(frame)), frame...)
 	}
-	w.rest = append(w.rest, w.sealed)
+}
+
+// flags returns the flag that applies to a frame, or 0.
+func (h header) flags(more, command byte) byte {
+	switch {
+	case h.command:
+		return command
+	case h.more:
+		return more
+	}
+	return 0
 }

@@ -70,8 +70,8 @@ func TestIdleMemory(t *testing.T) {
 	if all := <-received; err != nil || len(all) < size {
 		t.Fatalf("%d bytes arrived, %v", len(all), err)
 	}
-	if cap(w.sealed) > 0 || cap(server.plaintext) > 0 || w.buffers[0] != nil {
-		t.Errorf("the writer keeps buffers of %d, %d and %d bytes", cap(w.sealed), cap(server.plaintext), cap(w.buffers[0]))
+	if cap(w.joined) > 0 || cap(server.plaintext) > 0 || w.buffers[0] != nil {
+		t.Errorf("the writer keeps buffers of %d, %d and %d bytes", cap(w.joined), cap(server.plaintext), cap(w.buffers[0]))
 	}
 
 	sealed := server.seal(nil, 0, make([]byte, size))

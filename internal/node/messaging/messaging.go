@@ -69,10 +69,15 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		return m.disable(cfg, errors.New("Config.Messages.Off is set"))
 	}
 
+	clients, err := allowedClients(port.Clients)
+	if err != nil {
+		return nil, err
+	}
+
 	cfg.Engine = port.Engine(zmtp.Config{
 		Endpoint: m.endpoint,
 		Key:      e.Key,
-		Clients:  port.Clients,
+		Clients:  clients,
 		Network:  port.Network,
 		Resolve:  port.Resolve,
 		SameUser: port.SameUser,
@@ -81,7 +86,6 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		return nil, fmt.Errorf("%w: the engine of Config.Messages.Engine does not ask it", sockowner.ErrUnknown)
 	}
 
-	var err error
 	m.Messenger, err = transport.New(cfg)
 	switch {
 	case err == nil:

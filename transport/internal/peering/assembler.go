@@ -8,12 +8,11 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// assembler turns the frames of an open connection into packets. Large bodies arrive in the memory
+// assembler turns the frames of a peer into packets. Large bodies arrive in the memory
 // that the receiver gets.
 type assembler struct {
 	receiver  transport.Receiver
 	maxPacket int
-	plain     bool // the other end is a client
 
 	assembly          // the packet to which the latest message belongs
 	other    assembly // the packet of the other sort
@@ -23,7 +22,6 @@ type assembler struct {
 // assembly is a packet that arrives in parts.
 type assembly struct {
 	partial bool   // its head has arrived, but not all of its body
-	skipped bool   // it is not delivered
 	head    []byte // reused
 	size    int    // of its body
 	body    []byte // memory for the whole body, once its first part arrives
@@ -40,10 +38,6 @@ func (a *assembler) first(frame []byte, more bool) error {
 
 	continues := kind == FramePart || kind == FrameBulkPart
 	switch {
-	case a.plain && kind >= ownFrames:
-		return fmt.Errorf("%w: clients must use the plain form", errFrame)
-	case a.plain:
-		return a.plainHead(frame, more)
 	case a.partial && !continues:
 		return fmt.Errorf("%w: kind %d within a packet", errFrame, kind)
 	case more != hasBody(kind):
@@ -66,23 +60,6 @@ func (a *assembler) check(head []byte, size int) error {
 		return fmt.Errorf("%w: packet of %d bytes", transport.ErrTooLarge, len(head)+size)
 	}
 	return nil
-}
-
-func (a *assembler) plainHead(head []byte, more bool) error {
-	if err := a.check(head, 0); err != nil {
-		return err
-	}
-	if !more {
-		a.receiver.Receive(head, nil)
-		return nil
-	}
-	a.head, a.partial = append(a.head[:0], head...), true
-	return nil
-}
-
-// skip discards a message of a client, including its second frame if more is set.
-func (a *assembler) skip(more bool) {
-	a.head, a.partial, a.skipped = append(a.head[:0], 0), more, more // room expects a valid head
 }
 
 // bundle delivers copies of the bodies: a small body must not keep the bundle's memory alive.
@@ -119,12 +96,7 @@ func (a *assembler) single(frame []byte) error {
 
 // room returns the memory for a second frame of n bytes.
 func (a *assembler) room(n int) ([]byte, error) {
-	if a.plain {
-		a.size = n
-		if err := a.check(a.head, n); err != nil {
-			return nil, err
-		}
-	} else if n == 0 || n > a.size-a.got {
+	if n == 0 || n > a.size-a.got {
 		return nil, fmt.Errorf("%w: part of %d bytes, but %d are missing", errFrame, n, a.size-a.got)
 	}
 	if a.body == nil {
@@ -141,9 +113,5 @@ func (a *assembler) second() {
 	}
 	body := a.body
 	a.body, a.got, a.partial = nil, 0, false
-	if a.skipped {
-		a.skipped = false
-		return
-	}
 	a.receiver.Receive(a.head, body)
 }

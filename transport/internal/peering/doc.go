@@ -37,7 +37,7 @@
 //
 // The first message on a connection is a hello, with the name and incarnation of the sender and the name
 // of the intended receiver. The answer is a welcome or a refusal. With a cluster key, the name must match
-// the connection's key. Programs that are not peers need no hello: they send plain messages.
+// the connection's key. Clients, which are not peers, send no hello; see client.go.
 //
 // Each run of a node has a higher incarnation. A newer run closes the connections of an older run,
 // which is refused while the newer run is connected.

@@ -11,8 +11,8 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// The first byte of a message says what it is. Below 128 it is the head of a packet in the plain form,
-// which clients use; the other values are listed here and in the package comment.
+// The first byte of a message says what it is. Nodes use the values from 128 to 191, which are
+// listed here and in the package comment. The others belong to clients.
 const (
 	FrameBundle   = 128 + iota // packets, as transport.AppendPacket writes them
 	FrameSingle                // size of the body, head; the body, or its first part, is a second frame
@@ -61,6 +61,7 @@ const (
 var (
 	errFrame      = errors.New("kith: malformed frame")
 	errEmptyFrame = fmt.Errorf("%w: empty frame", errFrame)
+	errNoHello    = refuse(RefusedNoHello, "the first message must be a hello")
 	errVersion    = errors.New("kith: unsupported version of the wire protocol")
 )
 

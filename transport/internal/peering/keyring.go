@@ -163,7 +163,7 @@ func (r *keyring) reject(key []byte, from string) {
 func (r *keyring) warn(log *slog.Logger) {
 	if from, found := r.takeStranger(); found {
 		log.Warn("rejected unknown key on the message port", "from", from,
-			"remedy", "name a client in Config.Messages.Clients (--message-client), and a node in the peers list", "note", "suppressing repeats for 1m")
+			"remedy", "name a client in $KITH_MESSAGE_CLIENTS or Config.Messages.Clients, and a node in the peers list", "note", "suppressing repeats for 1m")
 	}
 }
 

@@ -1,7 +1,6 @@
 package peering
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -24,7 +23,7 @@ const (
 	// sealedSize is the same for encrypted connections: one side decrypts a part while the other one encrypts the
 	// next.
 	sealedSize = 64 << 10
-	// MaxFrame is the maximum size of a frame that a peer or client may send.
+	// MaxFrame is the maximum size of a frame that a peer may send, and of the first frame of a client.
 	MaxFrame = partSize + 2*transport.MaxHead
 	// window is how many bytes may be sent to a peer without an acknowledgement.
 	window = 8 << 20
@@ -77,8 +76,7 @@ type queue struct {
 	bodies     *bodyPool
 	extended   bool      // see Greeting.Extended
 	part       int       // partSize or sealedSize
-	plain      bool      // the other end is a client: no bundles, no window
-	envelope   Envelope  // for messages to a client
+	toClient   bool      // the other end is a client: no bundles, no window
 	urgent     []Message // not packets; outside the window
 	waiting    []Message
 	spare      []Message // an empty slice for waiting
@@ -108,14 +106,6 @@ func (q *queue) add(class transport.Class, p transport.Packet, copied *[]byte) {
 	}
 
 	switch {
-	case q.plain:
-		if len(p.Body) < LargeBody {
-			p.Body = bytes.Clone(p.Body)
-		}
-		frame := append(make([]byte, Headroom, Headroom+len(p.Head)), p.Head...)
-		m := Message{Envelope: q.envelope, Frame: frame, Body: p.Body, Two: true, copied: copied}
-		m.size[class] = size
-		q.waiting = append(q.waiting, m)
 	case len(p.Body) >= LargeBody:
 		q.waiting = q.appendParts(q.waiting, FrameSingle, FramePart, class, p)
 		q.waiting[len(q.waiting)-1].copied = copied
@@ -131,6 +121,25 @@ func (q *queue) add(class transport.Class, p transport.Packet, copied *[]byte) {
 		m.Frame = transport.AppendPacket(m.Frame, p)
 		m.size[class] += size
 	}
+}
+
+// addForClient is add for a client. The packet's head becomes the first frame; it returns that copy.
+func (q *queue) addForClient(class transport.Class, e Envelope, p transport.Packet, copied *[]byte) (first []byte) {
+	m := Message{Envelope: e, Body: p.Body, Two: true, copied: copied}
+	m.size[class] = p.Size()
+	q.bytes[class] += p.Size()
+	q.mixed += m.size[transport.Bulk]
+
+	end := Headroom + len(p.Head)
+	if class == transport.Ordinary && len(p.Body) < LargeBody { // one allocation for both frames
+		both := append(append(make([]byte, Headroom, end+len(p.Body)), p.Head...), p.Body...)
+		m.Frame, m.Body = both[:end], both[end:]
+	} else {
+		m.Frame = append(make([]byte, Headroom, end), p.Head...)
+	}
+
+	q.waiting = append(q.waiting, m)
+	return m.Frame[Headroom:]
 }
 
 // appendParts appends a packet with a large body to dst, as a message of the kind first and messages
@@ -184,7 +193,7 @@ func (q *queue) next() (batch []Message) {
 
 	q.mix()
 	n, size := 0, 0
-	for n < len(q.waiting) && size < q.part && (q.plain || q.sent-q.acked < window) {
+	for n < len(q.waiting) && size < q.part && (q.toClient || q.sent-q.acked < window) {
 		weight := q.waiting[n].weight()
 		size += weight
 		q.sent += uint64(weight)

@@ -40,8 +40,7 @@ type Session struct {
 	received uint64 // bytes of messages that have arrived
 	acked    uint64 // how many of them have been acknowledged
 
-	arriving      Envelope // of the message that is arriving
-	envelopeState envelopeState
+	client client // unused if the other end is a node
 
 	mu     sync.Mutex // guards the fields below
 	out    queue
@@ -49,10 +48,6 @@ type Session struct {
 	isOpen bool
 	remote transport.Identity // zero for clients
 	beat   time.Duration      // the longer one of both sides' heartbeat intervals
-
-	isREQ     bool // the other end is a REQ socket; the goroutine that receives reads it without mu
-	awaiting  bool // it waits for the answer with awaitedID
-	awaitedID uint64
 }
 
 func (n *Node) newSession(link Link, endpoint string) *Session {
@@ -119,15 +114,12 @@ func (s *Session) Heard() { s.heard.Store(int64(time.Since(s.node.started))) }
 
 // Frame takes the first frame of a message. If more is set, a second one follows: Room returns the memory
 // for it, and Second takes it. Further frames are dropped by the engine. The frame is valid during the call.
-// The frames of an envelope come before the first one; see InEnvelope.
+// All frames of a client go to Frame; see NextFrameLimit.
 //
 // After an error the engine ends the session. If it accepted the connection, it sends Refusal first.
 func (s *Session) Frame(frame []byte, more bool) error {
-	if taken, err := s.unwrap(frame, more); taken || err != nil {
-		return err
-	}
-	if s.InEnvelope() {
-		return s.enveloped(frame, more)
+	if s.isFromClient(frame, more) {
+		return s.clientFrame(frame, more)
 	}
 
 	if len(frame) == 0 {
@@ -138,13 +130,9 @@ func (s *Session) Frame(frame []byte, more bool) error {
 		return fmt.Errorf("%w: kind %d with a wrong number of frames", errFrame, kind)
 	}
 	if s.in.receiver == nil {
-		if err := s.open(frame); err != nil || kind >= ownFrames {
-			return err
-		}
+		return s.open(frame)
 	}
 	switch {
-	case s.in.plain:
-		return s.in.first(frame, more)
 	case kind == FrameBeat:
 		return nil
 	case kind == FrameAck:
@@ -179,9 +167,7 @@ func (s *Session) Room(n int) ([]byte, error) { return s.in.room(n) }
 func (s *Session) Second() {
 	n := s.in.next
 	s.in.second()
-	if !s.in.plain {
-		s.count(n)
-	}
+	s.count(n)
 }
 
 // count counts a message that has arrived, and acknowledges it now and then.
@@ -202,30 +188,15 @@ func (s *Session) acknowledged(frame []byte) error {
 	return s.change(func(q *queue) error { return q.ack(received) })
 }
 
-// open processes the first message.
+// open processes the first message of a node.
 func (s *Session) open(frame []byte) error {
 	switch {
 	case s.dialed != "":
 		return s.welcomed(frame)
 	case frame[0] == FrameHello:
 		return s.greeted(frame)
-	case frame[0] >= ownFrames:
-		return refuse(RefusedNoHello, "the first message must be a hello")
 	}
-	return s.openClient()
-}
-
-// openClient opens the session to a client.
-func (s *Session) openClient() error {
-	if !s.node.isClient(s.user) {
-		return refuse(RefusedIdentity, "the key does not belong to a client")
-	}
-
-	s.mu.Lock()
-	s.out.plain = true
-	s.mu.Unlock()
-	s.in.plain = true
-	return s.opened(Greeting{})
+	return errNoHello
 }
 
 // welcomed processes the first message on a connection that this node dialed.

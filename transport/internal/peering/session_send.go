@@ -45,7 +45,9 @@ func (s *Session) send(class transport.Class, copied *[]byte, packets ...transpo
 			return transport.ErrFull
 		}
 		for _, p := range packets {
-			if s.wantsLocked(p) {
+			if q.toClient {
+				s.client.sendLocked(q, class, p, copied)
+			} else {
 				q.add(class, p, copied)
 			}
 		}

@@ -1,0 +1,147 @@
+package peering
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kith-go/kith/transport"
+)
+
+// putFrames delivers a message of a client.
+func (e *end) putFrames(frames ...string) error {
+	for i, frame := range frames {
+		if err := e.Frame([]byte(frame), i < len(frames)-1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sent returns the frames of the messages that wait.
+func (e *end) sent() (messages [][]string) {
+	for batch := e.Next(); len(batch) > 0; batch = e.Next() {
+		for _, m := range batch {
+			frames := append(slices.Collect(m.Envelope.Frames()), string(m.Frame[Headroom:]))
+			if m.Two {
+				frames = append(frames, string(m.Body))
+			}
+			messages = append(messages, frames)
+		}
+		e.Done(batch)
+	}
+	return messages
+}
+
+// replyTo answers a request that the receiver got with the status ok and its body.
+func (e *end) replyTo(t testing.TB, p transport.Packet) {
+	head := appendHead(nil, kindReply, 0, []byte("ok"))
+	setPacketID(head, packetID(p.Head))
+	if err := e.Send(transport.Packet{Head: head, Body: p.Body}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// FuzzPlainRequest: every plain request gets exactly one answer, in its envelope, and the messenger
+// gets only heads that it accepts.
+func FuzzPlainRequest(f *testing.F) {
+	f.Add("id", "area", "{}", "timeout=2s|leader=db")
+	f.Add("\x00\x80\x00\x00\x29", "über", "", "shard=users")
+	f.Add("\x82", "", "", "")
+	f.Add("1", "a\xff", "x", "node=")
+	f.Add("1", "a", "x", "timeout=1ns|timeout=9999999h")
+	f.Add("1", "a", "x", "node=a|leader=\xff|=")
+	f.Fuzz(func(t *testing.T, id, subject, body, options string) {
+		if id == "" || len(id) > 255 || !isPlain([]byte(subject)) {
+			return
+		}
+		frames := []string{id, "", subject, body}
+		if options != "" {
+			frames = append(frames, strings.Split(options, "|")...)
+		}
+
+		e := newEnd(t, "bravo", "")
+		if err := e.putFrames(frames...); err != nil {
+			t.Fatal(err)
+		}
+		want := statusInvalid
+		for _, p := range e.packets {
+			err := transport.CheckRequest(append([]byte{kindRequest}, p.Head[1:]...))
+			hasLimit := !bytes.Equal(p.Head[10:14], make([]byte, 4))
+			if err != nil || !hasLimit || p.Head[0] != kindPlainRequest || string(subjectOf(p.Head)) != subject || string(p.Body) != body {
+				t.Fatalf("the messenger got %q: %v", p, err)
+			}
+			e.replyTo(t, p)
+			e.replyTo(t, p)
+			want = "ok"
+		}
+
+		if got := e.sent(); len(got) != 1 || len(got[0]) != 4 || !slices.Equal(got[0][:3], []string{id, "", want}) {
+			t.Fatalf("the client got %q", got)
+		}
+		if !e.IsIdleClient() {
+			t.Error("the session keeps the request")
+		}
+	})
+}
+
+// FuzzClientFrames gives a session any frames, from any socket.
+func FuzzClientFrames(f *testing.F) {
+	f.Add("REQ", "abcd||\x01\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x01a|body;|subject")
+	f.Add("DEALER", "id||\x04\x00\x80\x00\x00\x00\x00\x00\x00\x01;\x07|;|||;\x85")
+	f.Add("SUB", "\x01news;\x00news;;\x01\xff|x")
+	f.Fuzz(func(t *testing.T, socketType, messages string) {
+		e := newEnd(t, "bravo", "")
+		e.SetSocketType(socketType)
+		for message := range strings.SplitSeq(messages, ";") {
+			if err := e.putFrames(strings.Split(message, "|")...); err != nil {
+				e.Refusal(err)
+				break
+			}
+			if _, isNode := e.Remote(); isNode && !e.out.toClient {
+				return // the frames of nodes need Room and Second
+			}
+		}
+
+		for _, p := range e.packets {
+			if len(p.Head) == 0 || p.Head[0] >= ownFrames || len(p.Head) > transport.MaxHead {
+				t.Fatalf("delivered %q", p)
+			}
+			e.replyTo(t, p)
+		}
+		e.probe()
+		if e.sent(); len(e.client.requests)+len(e.client.ids) > 0 {
+			t.Errorf("the session keeps %v", e.client.requests)
+		}
+	})
+}
+
+// TestHeartbeatsOnlyToBinaryClients: other clients would take a heartbeat for an answer or a publication.
+func TestHeartbeatsOnlyToBinaryClients(t *testing.T) {
+	binary := appendHead(nil, kindSend, 0, []byte("a"))
+	for name, tc := range map[string]struct {
+		socket   string
+		messages [][]string
+		want     int
+	}{
+		"binary":          {"DEALER", [][]string{{string(binary)}}, 1},
+		"plain":           {"DEALER", [][]string{{"", "subject", ""}}, 0},
+		"plain and later": {"DEALER", [][]string{{"", "subject", ""}, {string(binary)}}, 0},
+		"broker":          {"DEALER", [][]string{{"address", "", string(binary)}}, 0},
+		"subscriber":      {"SUB", [][]string{{"\x01"}}, 0},
+	} {
+		e := newEnd(t, "bravo", "")
+		e.SetSocketType(tc.socket)
+		for _, m := range tc.messages {
+			if err := e.putFrames(m...); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		e.pulse(false, true)
+		if got := e.sent(); len(got) != tc.want || len(e.packets) != len(tc.messages) {
+			t.Errorf("%s: sent %q after %d packets", name, got, len(e.packets))
+		}
+	}
+}

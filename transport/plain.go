@@ -1,0 +1,158 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+)
+
+// A plain request comes from a stock ZeroMQ socket, and is for the cluster rather than for this node;
+// see docs/reference/wire.md. It gets exactly one packet: a kindReply whose subject is the status.
+//
+// If Call would choose this node, the handler gets the request as it gets a binary one. All other
+// requests go to the router, a service that makes the call for the client.
+
+const (
+	// routerName is no subject: clients cannot address the router.
+	routerName = "plain requests"
+	// maxRouted limits the requests that the router has in progress.
+	maxRouted = 16 << 10
+
+	// subjectRouted marks a request that a node makes for a client; routedHeader has the real subject.
+	// 0.12.0 would take the node for the sender, but has no such handler, and so runs nothing.
+	subjectRouted = "kith.routed"
+	routedHeader  = "subject"
+
+	plainOK = "ok"
+)
+
+// servePlain starts a plain request.
+func (c *peerConn) servePlain(h head, body []byte) error {
+	s := c.m.services.find(h.subject)
+	if len(h.headers) > 0 || s == nil || s.handler == nil || !c.m.prefersOwn(s.subject) {
+		r := c.newCall(string(h.subject), h, body)
+		r.plain = true
+		return r.admit(c.m.router)
+	}
+
+	r := c.newCall(s.subject, h, body)
+	r.plain, r.limit = true, time.AfterFunc(time.Duration(h.value)*time.Millisecond, r.expire)
+	err := r.admit(s)
+	if err != nil {
+		r.limit.Stop()
+	}
+	return err
+}
+
+// prefersOwn reports whether Call would ask this node's handler of a subject at once. It does not block.
+func (m *Messenger) prefersOwn(subject string) bool {
+	var space [8]candidate
+	s := search{m: m, subject: subject}
+	all, found := s.appendCandidates(space[:0])
+	return len(all) > 0 && !found.early && withLowestPriority(all)[0].load == ownLoad
+}
+
+// expire answers a request at its deadline, whatever its handler does. If the request has not begun
+// by now, run will see the deadline and refuse it.
+func (c *call) expire() {
+	err := &outcome.Error{Op: "call", Name: c.request.Subject, Err: ErrTimedOut, Outcome: outcome.NotDone}
+	if c.begun.Load() {
+		err.Outcome = outcome.Unknown
+	}
+
+	status, text := plainError(err)
+	c.conn.sendFromReceiver(packet{kind: kindReply, id: c.id, subject: status, body: text})
+}
+
+// toPlain turns the answer to a plain request into its plain form. It returns false if the answer
+// must not be sent: expire has answered, or the router asks another node.
+func (c *call) toPlain(p *packet) bool {
+	if c.limit != nil && !c.limit.Stop() {
+		return false
+	}
+	if p.kind == kindReply {
+		p.subject, p.header = cmp.Or(p.subject, plainOK), nil
+		return true
+	}
+
+	err := decodeError(head{value: p.value, subject: []byte(p.subject)}, p.body)
+	if c.limit != nil && (callOptions{}).mayRetry(err) {
+		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size, plain: true}
+		again.parent, again.deadline = c.parent, c.deadline
+		_ = again.admit(c.conn.m.router) // after an error, the connection has ended
+		return false
+	}
+
+	p.kind, p.value = kindReply, 0
+	p.subject, p.body = plainError(outcome.With("call", c.request.Subject, err, outcome.Unknown))
+	return true
+}
+
+// route is the handler of the router. The subject of its reply is the status.
+func (m *Messenger) route(ctx context.Context, r Message) (reply Message, err error) {
+	switch node, set := r.Header["node"], r.Header["shard"]; {
+	case node != "":
+		reply, err = m.Request(ctx, node, r.Subject, r.Body)
+	case set == "":
+		reply, err = m.Call(ctx, r.Subject, r.Body, LeaderOf(r.Header["leader"]))
+	case m.config.Shard != nil:
+		reply, err = m.config.Shard(ctx, set, r.Subject, r.Body)
+	default:
+		err = outcome.With("call shard", set, errors.ErrUnsupported, outcome.NotDone)
+	}
+
+	if reply.Subject = plainOK; err != nil {
+		reply.Subject, reply.Body = plainError(err)
+	}
+	return reply, nil
+}
+
+// isRouted reports whether ctx belongs to a call that the router makes.
+func (m *Messenger) isRouted(ctx context.Context) bool {
+	c, _ := ctx.Value(callKey{}).(*call)
+	return c != nil && c.service == m.router
+}
+
+// requestRouted is request for the router. The peer's handler sees a client as the sender.
+func (c *peerConn) requestRouted(ctx context.Context, r Message) (a answer, sent bool) {
+	a, sent = c.request(ctx, Message{Subject: subjectRouted, Header: Header{routedHeader: r.Subject}, Body: r.Body})
+	if e, ok := errors.AsType[*outcome.Error](a.err); ok && e.Err == ErrNoHandler && e.Hint == "" {
+		a.err = notDone(ErrNoHandler, "the node has no such handler, or runs 0.12.0, which takes no routed requests")
+	}
+	return a, sent
+}
+
+// plainCodes are the codes of kith's own errors, as in the HTTP API. The first match applies.
+var plainCodes = []struct {
+	err  error
+	code string
+}{
+	{ErrNoPeer, "no such peer"},
+	{ErrNoHandler, "no handler"},
+	{ErrUnreachable, "unreachable"},
+	{ErrPeerRestarted, "unreachable"},
+	{ErrClosed, "unreachable"},
+	{ErrTimedOut, "timed out"},
+	{context.DeadlineExceeded, "timed out"},
+	{ErrOverloaded, "overloaded"},
+	{ErrTooLarge, "too large"},
+	{ErrSubject, "invalid"},
+	{outcome.ErrInvalid, "invalid"},
+}
+
+// plainError returns the status and the body that report an error, such as "not done: no handler".
+func plainError(err error) (status string, text []byte) {
+	code, message := CodeOf(err), err.Error()
+	if remote, ok := errors.AsType[*RemoteError](err); ok {
+		message = remote.Text
+	}
+	for _, known := range plainCodes {
+		if code == "" && errors.Is(err, known.err) {
+			code = known.code
+		}
+	}
+	return outcome.Of(err).String() + ": " + cmp.Or(code, codeError), truncate(message)
+}

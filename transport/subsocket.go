@@ -1,0 +1,60 @@
+package transport
+
+// subSocket is the subscriptions of a ZeroMQ SUB socket. This node subscribes in its place, so the
+// socket gets the publications of the whole cluster. It is guarded by subscriptions.mu.
+type subSocket struct {
+	// entry is in the index under each prefix, so a publication that matches several is sent once. It is
+	// closed from the start: publications go straight to the connection, and it keeps no LagErrors.
+	entry    *Subscription
+	prefixes map[string]struct{}
+}
+
+// addSocket subscribes a SUB socket to a prefix.
+func (t *subscriptions) addSocket(c *peerConn, prefix string) error {
+	if err := checkSubject(prefix, true); err != nil {
+		return err
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	s := &c.socket
+	if c.isClosed() { // socketClosed is called after that
+		return ErrUnreachable
+	}
+	if _, known := s.prefixes[prefix]; !known && len(s.prefixes) >= t.m.config.Limits.Prefixes {
+		return errPrefixLimit
+	}
+	if s.entry == nil {
+		s.entry, s.prefixes = &Subscription{m: t.m, socket: c, closed: true}, map[string]struct{}{}
+	}
+
+	s.prefixes[prefix] = struct{}{}
+	if t.index.add(prefix, s.entry) {
+		t.announceLocked(prefix)
+	}
+	return nil
+}
+
+// removeSocket ends one subscription of a SUB socket.
+func (t *subscriptions) removeSocket(c *peerConn, prefix string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.removeSocketLocked(c, prefix)
+}
+
+// socketClosed ends all subscriptions of a SUB socket.
+func (t *subscriptions) socketClosed(c *peerConn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for prefix := range c.socket.prefixes {
+		t.removeSocketLocked(c, prefix)
+	}
+}
+
+func (t *subscriptions) removeSocketLocked(c *peerConn, prefix string) {
+	delete(c.socket.prefixes, prefix)
+	if t.index.remove(prefix, c.socket.entry) {
+		t.announceLocked(prefix)
+	}
+}
