@@ -125,6 +125,8 @@ var environment = map[string]bool{
 
 	"internal/storage/statedir/parent.go": true, // $STATE_DIRECTORY, $XDG_STATE_HOME
 
+	"internal/node/messaging/clients.go": true, // $KITH_MESSAGE_CLIENTS
+
 	"internal/mutation/on.go": true, // $KITH_MUTATION, in builds with deliberate bugs only
 }
 
