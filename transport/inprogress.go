@@ -2,6 +2,8 @@ package transport
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 )
 
@@ -39,6 +41,12 @@ func (p *inProgress[T]) find(id uint64) (v T, ok bool) {
 	defer p.mu.Unlock()
 	v, ok = p.byID[id]
 	return v, ok
+}
+
+func (p *inProgress[T]) all() []T {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Collect(maps.Values(p.byID))
 }
 
 // remove returns what it has removed. Of several callers only one gets it.

@@ -34,6 +34,7 @@ type peerConn struct {
 	takesRelayed atomic.Bool             // accepted: the subscriber understands kindRelay
 	hasRelayed   atomic.Bool             // accepted: the peer has sent publications to be passed on
 
+	expiry expiry    // accepted: the deadlines of plain requests
 	socket subSocket // accepted: the subscriptions of a SUB socket
 
 	gotOneWay  lastUse     // accepted: it has carried messages from Send
@@ -151,6 +152,7 @@ func (c *peerConn) Closed(err error) {
 		for _, r := range c.serving.close(err) {
 			r.abandon()
 		}
+		c.expiry.stop()
 		c.m.subscribers.remove(c)
 		c.m.subs.connClosed(c)
 		c.m.subs.socketClosed(c)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
 )
@@ -39,12 +38,9 @@ func (c *peerConn) servePlain(h head, body []byte) error {
 	}
 
 	r := c.newCall(s.subject, h, body)
-	r.plain, r.limit = true, time.AfterFunc(time.Duration(h.value)*time.Millisecond, r.expire)
-	err := r.admit(s)
-	if err != nil {
-		r.limit.Stop()
-	}
-	return err
+	r.plain = true
+	defer c.expireAt(r.deadline) // once the timer can find the request
+	return r.admit(s)
 }
 
 // prefersOwn reports whether Call would ask this node's handler of a subject at once. It does not block.
@@ -55,22 +51,10 @@ func (m *Messenger) prefersOwn(subject string) bool {
 	return len(all) > 0 && !found.early && withLowestPriority(all)[0].load == ownLoad
 }
 
-// expire answers a request at its deadline, whatever its handler does. If the request has not begun
-// by now, run will see the deadline and refuse it.
-func (c *call) expire() {
-	err := &outcome.Error{Op: "call", Name: c.request.Subject, Err: ErrTimedOut, Outcome: outcome.NotDone}
-	if c.begun.Load() {
-		err.Outcome = outcome.Unknown
-	}
-
-	status, text := plainError(err)
-	c.conn.sendFromReceiver(packet{kind: kindReply, id: c.id, subject: status, body: text})
-}
-
 // toPlain turns the answer to a plain request into its plain form. It returns false if the answer
-// must not be sent: expire has answered, or the router asks another node.
+// must not be sent: expirePlain has answered, or the router asks another node.
 func (c *call) toPlain(p *packet) bool {
-	if c.limit != nil && !c.limit.Stop() {
+	if c.answered.Swap(true) {
 		return false
 	}
 	if p.kind == kindReply {
@@ -79,7 +63,7 @@ func (c *call) toPlain(p *packet) bool {
 	}
 
 	err := decodeError(head{value: p.value, subject: []byte(p.subject)}, p.body)
-	if c.limit != nil && (callOptions{}).mayRetry(err) {
+	if c.service != c.conn.m.router && (callOptions{}).mayRetry(err) {
 		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size, plain: true}
 		again.parent, again.deadline = c.parent, c.deadline
 		_ = again.admit(c.conn.m.router) // after an error, the connection has ended

@@ -71,10 +71,19 @@ func TestPlainAnswerAtTimeLimit(t *testing.T) {
 		queued.callPlain(1, "stuck", nil)
 		routed.callPlain(1, "stuck", Header{"node": "bravo"})
 
-		time.Sleep(time.Second)
+		time.Sleep(time.Second / 2)
+		running.callPlain(2, "stuck", nil)
+		running.deliver(kindPlainRequest, 3, 100, "stuck")
+		time.Sleep(100 * time.Millisecond)
+		running.expectSubjects(t, "not done: timed out")
+
+		time.Sleep(400 * time.Millisecond)
 		running.expectSubjects(t, "unknown: timed out")
 		queued.expectSubjects(t, "not done: timed out")
 		routed.expectSubjects(t, "unknown: timed out")
+
+		time.Sleep(time.Second / 2)
+		running.expectSubjects(t, "not done: timed out")
 
 		time.Sleep(time.Hour)
 		for _, c := range []*fakeConn{running, queued, routed} {

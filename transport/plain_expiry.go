@@ -1,0 +1,68 @@
+package transport
+
+import (
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+)
+
+// expiry answers the plain requests of a connection at their deadlines, whatever their handlers do. It
+// has one timer for the earliest deadline: a timer for each request costs an eighth of the node's time.
+type expiry struct {
+	mu    sync.Mutex
+	timer *time.Timer // nil before the first request
+	at    time.Time   // when it fires; zero if it is not set
+}
+
+// expiryPause is the shortest time between two scans of the requests that remain.
+const expiryPause = 10 * time.Millisecond
+
+// expireAt makes expirePlain run at a deadline or earlier.
+func (c *peerConn) expireAt(deadline time.Time) {
+	e := &c.expiry
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	switch {
+	case c.isClosed(), !e.at.IsZero() && !deadline.Before(e.at):
+		return
+	case e.timer == nil:
+		e.timer = time.AfterFunc(time.Until(deadline), c.expirePlain)
+	default:
+		e.timer.Reset(time.Until(deadline))
+	}
+	e.at = deadline
+}
+
+// stop ends the timer, after the connection has closed.
+func (e *expiry) stop() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.timer != nil {
+		e.timer.Stop()
+	}
+}
+
+// expirePlain answers the requests whose deadlines have passed. It does not block.
+func (c *peerConn) expirePlain() {
+	c.expiry.mu.Lock()
+	c.expiry.at = time.Time{}
+	c.expiry.mu.Unlock()
+
+	now := time.Now()
+	for _, r := range c.serving.all() {
+		switch {
+		case !r.plain || r.service == c.m.router: // the router's calls return at their deadlines
+		case r.deadline.After(now):
+			c.expireAt(now.Add(max(r.deadline.Sub(now), expiryPause)))
+		case !r.answered.Swap(true):
+			err := &outcome.Error{Op: "call", Name: r.request.Subject, Err: ErrTimedOut, Outcome: outcome.NotDone}
+			if r.begun.Load() { // otherwise run will see the deadline, and refuse the request
+				err.Outcome = outcome.Unknown
+			}
+			status, text := plainError(err)
+			c.sendFromReceiver(packet{kind: kindReply, id: r.id, subject: status, body: text})
+		}
+	}
+}
