@@ -29,7 +29,7 @@ var (
 
 // needsLibzmq reports whether a system, or a kind of its processes, needs libzmq.
 func needsLibzmq(name string) bool {
-	return strings.HasPrefix(name, "zmq") || strings.HasPrefix(name, "libzmq")
+	return strings.HasPrefix(name, "zmq") || strings.HasPrefix(name, "libzmq") || name == binarySystem
 }
 
 // bench is one run of the benchmark.
@@ -124,11 +124,25 @@ func (b *bench) measureRow(r caseGroup) error {
 	return b.report.MeasureRounds(b.Rounds, b.systems, func(sys *harness.System) []harness.Case { return cases[sys] }, b.sample)
 }
 
+// kindsFor returns the kinds of the servers and, last, of the load generator. It returns nil if the
+// system lacks the operation.
 func kindsFor(m harness.Case) []string {
-	if m.Op == publications {
-		return publishKinds[m.System.Name]
+	switch system := m.System.Name; m.Op {
+	case socketRequests, socketPublications:
+		return socketKinds[m.Op][system]
+	case publications:
+		return withLoad(system, publishKinds[system])
+	default:
+		return withLoad(system, requestKinds[system])
 	}
-	return requestKinds[m.System.Name]
+}
+
+// withLoad appends the usual load generator of a system to its servers, if there are any.
+func withLoad(system string, servers []string) []string {
+	if servers == nil {
+		return nil
+	}
+	return append(slices.Clone(servers), system+"-load")
 }
 
 // start starts the processes of a system and waits until they are ready. The directory of the first
@@ -137,7 +151,7 @@ func (b *bench) start(system string, kinds []string, secrets string) (*harness.C
 	c := &harness.Cluster{System: system}
 	s := harness.Spec{Members: []harness.Member{{Dir: secrets}}, Conns: b.Conns, Profile: b.Profile}
 	var serverAddrs []address
-	for _, kind := range kinds {
+	for _, kind := range kinds[:len(kinds)-1] {
 		child, found, err := b.child(kind, s)
 		if child != nil {
 			c.Servers = append(c.Servers, child)
@@ -158,7 +172,7 @@ func (b *bench) start(system string, kinds []string, secrets string) (*harness.C
 		clientAddrs []address
 		err         error
 	)
-	if c.LoadGenerator, clientAddrs, err = b.child(system+"-load", s); err == nil {
+	if c.LoadGenerator, clientAddrs, err = b.child(kinds[len(kinds)-1], s); err == nil {
 		err = b.connect(c, clientAddrs, serverAddrs)
 	}
 	if err == nil {
@@ -228,7 +242,7 @@ func (b *bench) sample(m harness.Case) (*harness.Sample, error) {
 		}
 	}
 	ask, job := "load", any(&loadJob{loop, sizes[m.Op], profileName(m)})
-	if m.Op == publications {
+	if isPublishing(m.Op) {
 		ask, job = "publish", &publishJob{loop, sizes[m.Op], b.acks[m.System.Cluster], profileName(m)}
 	}
 	errs[len(errs)-1] = m.System.Cluster.LoadGenerator.Call(limit, ask, job, &s)

@@ -21,7 +21,10 @@ const (
 )
 
 // sizes lists the size of message bodies for each operation, in bytes.
-var sizes = map[string]int{requests: 128, requests64KiB: 64 << 10, requests1MiB: 1 << 20, publications: 128}
+var sizes = map[string]int{requests: 128, requests64KiB: 64 << 10, requests1MiB: 1 << 20, publications: 128,
+	socketRequests: 128, socketPublications: 128}
+
+func isPublishing(op string) bool { return op == publications || op == socketPublications }
 
 // caseGroup is a set of cases that differ only in the system and the number of callers.
 type caseGroup struct {
@@ -35,7 +38,7 @@ func grid(o *options) []caseGroup {
 	if o.Quick {
 		many, few = []int{1, 64}, []int{1}
 	}
-	return []caseGroup{
+	return append([]caseGroup{
 		{requests, plain, many},
 		{requests64KiB, plain, few},
 		{requests1MiB, plain, few},
@@ -44,13 +47,13 @@ func grid(o *options) []caseGroup {
 		{requests64KiB, encrypted, few},
 		{requests1MiB, encrypted, few},
 		{publications, encrypted, []int{1}},
-	}
+	}, socketGrid(o)...)
 }
 
 // rateName returns names such as "requests c=64" and "encrypted requests c=64".
 func rateName(m harness.Case, _ string) string {
 	name := m.Op
-	if m.Op != publications {
+	if !isPublishing(m.Op) {
 		name = fmt.Sprintf("%s c=%d", m.Op, m.Callers)
 	}
 	if m.Variant == encrypted {

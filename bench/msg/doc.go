@@ -31,6 +31,21 @@
 // have received. Its latency is the time from publishing the last message of a batch until all have
 // acknowledged the batch. gRPC and TCP have no publications, and libzmq drops messages silently.
 //
+// # Sockets
+//
+// With the system binary, there are further rows, whose clients are sockets of libzmq in C:
+//
+//	go run ./msg -systems kith,binary,bare-binary,libzmq -only 'DEALER|SUB'
+//
+// In "DEALER requests", one DEALER socket calls a node. For kith it sends plain frames: an ID, the empty
+// frame, the subject and the body. For binary, a head takes the place of the subject. For bare-binary, it
+// sends only the head and the body, which no REQ socket or broker can do.
+//
+// In "SUB publications", eight SUB sockets subscribe at a node, or at a PUB socket of libzmq. For binary,
+// they are DEALER sockets.
+//
+// # Encryption
+//
 // "Encrypted" means CURVE for kith and libzmq, and TLS 1.3 for the others. With NATS both hops are
 // encrypted.
 //

@@ -134,7 +134,7 @@ func (b *bench) measureStop(round int) error {
 
 // runFailure starts a server and a client, sends the signal, and kills both.
 func (b *bench) runFailure(system string, how syscall.Signal, round int) (*failureResult, error) {
-	c, err := b.start(system, requestKinds[system], "")
+	c, err := b.start(system, withLoad(system, requestKinds[system]), "")
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ var kithKinds = kinds{
 	"kith-load":        kithLoad,
 	"kith-subscribers": kithSubscribers,
 	"kith-peers":       kithPeers,
+	"kith-publisher":   kithPublisher,
 	"zmq":              kithServer,
 	"zmq-load":         kithLoad,
 	"zmq-subscribers":  kithSubscribers,
@@ -31,6 +32,9 @@ const (
 	hangSubject = "hang"
 	topic       = "bench"
 )
+
+// clientName is the name of the keys that sockets of libzmq use.
+const clientName = "bench"
 
 // kithNode is the messaging part of a kith node with default settings.
 type kithNode struct {
@@ -45,7 +49,7 @@ func newKithNode(name string, s harness.Spec) (*kithNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: creds.key, Heartbeat: heartbeat}
+	cfg := zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: creds.key, Clients: []string{clientName}, Heartbeat: heartbeat}
 	e := transport.Engine(zmtp.New(cfg))
 	if strings.HasPrefix(s.Kind, "zmq") {
 		e = newZMQEngine(cfg)

@@ -34,9 +34,9 @@ static void *make(int kind)
 	return s;
 }
 
-int echo_bind(void **router, const struct echo_secrets *secrets, char *endpoint, size_t room)
+int echo_bind(void **socket, int type, const struct echo_secrets *secrets, char *endpoint, size_t room)
 {
-	void *s = *router = make(ZMQ_ROUTER);
+	void *s = *socket = make(type);
 	if (s == NULL)
 		return zmq_errno();
 	int yes = 1;
@@ -48,9 +48,9 @@ int echo_bind(void **router, const struct echo_secrets *secrets, char *endpoint,
 	return 0;
 }
 
-int echo_connect(void **dealer, const struct echo_secrets *secrets, const char *endpoint)
+int echo_connect(void **socket, int type, const struct echo_secrets *secrets, const char *endpoint)
 {
-	void *s = *dealer = make(ZMQ_DEALER);
+	void *s = *socket = make(type);
 	if (s == NULL)
 		return zmq_errno();
 	if (secrets->secret_key != NULL &&
@@ -80,9 +80,38 @@ int echo_serve(void *router)
 	}
 }
 
-// Sends a body that begins with the caller's number.
-static int send_request(void *dealer, const char *content, size_t size, uint32_t caller)
+// As echoSubject and topic in kith.go.
+#define SUBJECT "echo"
+#define TOPIC "bench"
+
+static int send_frame(void *socket, const void *frame, size_t size, int flags)
 {
+	while (zmq_send(socket, frame, size, flags) < 0)
+		if (zmq_errno() != EINTR)
+			return -1;
+	return 0;
+}
+
+// Sends a binary head, with a time limit of 10 s as plain requests have.
+static int send_head(void *dealer, uint8_t kind, uint32_t id, const char *subject)
+{
+	size_t length = strlen(subject);
+	uint8_t head[32] = {[0] = kind, [6] = id >> 24, id >> 16, id >> 8, id, [12] = 10000 >> 8, 10000 & 0xff, [15] = length};
+	memcpy(head + 16, subject, length);
+	return send_frame(dealer, head, 16 + length, ZMQ_SNDMORE);
+}
+
+// Sends a request whose body begins with the caller's number.
+static int send_request(void *dealer, int form, const char *content, size_t size, uint32_t caller)
+{
+	if ((form == ECHO_PLAIN || form == ECHO_BINARY) &&
+	    (send_frame(dealer, &caller, sizeof caller, ZMQ_SNDMORE) < 0 || send_frame(dealer, "", 0, ZMQ_SNDMORE) < 0))
+		return -1;
+	if (form == ECHO_PLAIN && send_frame(dealer, SUBJECT, strlen(SUBJECT), ZMQ_SNDMORE) < 0)
+		return -1;
+	if ((form == ECHO_BINARY || form == ECHO_BARE_BINARY) && send_head(dealer, 1, caller + 1, SUBJECT) < 0)
+		return -1;
+
 	zmq_msg_t m;
 	if (zmq_msg_init_size(&m, size) < 0)
 		return -1;
@@ -96,19 +125,24 @@ static int send_request(void *dealer, const char *content, size_t size, uint32_t
 	return 0;
 }
 
-static int receive(void *dealer, zmq_msg_t *m)
+// Receives the last frame of the next message. It skips the heartbeats of a node, which have one byte.
+static int receive(void *socket, zmq_msg_t *m)
 {
-	while (zmq_msg_recv(m, dealer, 0) < 0)
-		if (zmq_errno() != EINTR)
-			return -1;
-	return 0;
+	for (;;) {
+		if (zmq_msg_recv(m, socket, 0) < 0) {
+			if (zmq_errno() != EINTR)
+				return -1;
+		} else if (!zmq_msg_more(m) && zmq_msg_size(m) != 1) {
+			return 0;
+		}
+	}
 }
 
 static int request(void *dealer, struct echo_run *run, const char *content, int64_t *begun)
 {
 	for (int i = 0; i < run->callers; i++) {
 		begun[i] = now();
-		if (send_request(dealer, content, run->size, i) < 0)
+		if (send_request(dealer, run->form, content, run->size, i) < 0)
 			return zmq_errno();
 	}
 	for (int left = run->callers; left > 0;) {
@@ -134,7 +168,7 @@ static int request(void *dealer, struct echo_run *run, const char *content, int6
 			continue;
 		}
 		begun[caller] = at;
-		if (send_request(dealer, content, run->size, caller) < 0)
+		if (send_request(dealer, run->form, content, run->size, caller) < 0)
 			return zmq_errno();
 	}
 	return 0;
@@ -149,5 +183,36 @@ int echo_request(void *dealer, struct echo_run *run)
 		err = run->size < sizeof(uint32_t) ? EINVAL : request(dealer, run, content, begun);
 	free(content);
 	free(begun);
+	return err;
+}
+
+int echo_publish(void *pub, const void *body, size_t size)
+{
+	if (send_frame(pub, TOPIC, strlen(TOPIC), ZMQ_SNDMORE) < 0 || send_frame(pub, body, size, 0) < 0)
+		return zmq_errno();
+	return 0;
+}
+
+int echo_subscribe(void *socket, int form)
+{
+	if (form != ECHO_BINARY)
+		return set(socket, ZMQ_SUBSCRIBE, TOPIC) < 0 ? zmq_errno() : 0;
+	if (send_head(socket, 7, 1, TOPIC) < 0 || send_frame(socket, "", 0, 0) < 0)
+		return zmq_errno();
+	return 0;
+}
+
+int echo_receive(void *socket, int count, size_t size)
+{
+	zmq_msg_t m;
+	zmq_msg_init(&m);
+	int err = 0;
+	while (count > 0 && err == 0) {
+		if (receive(socket, &m) == 0)
+			count -= zmq_msg_size(&m) == size;
+		else if (zmq_errno() != EAGAIN) // the process was paused
+			err = zmq_errno();
+	}
+	zmq_msg_close(&m);
 	return err;
 }

@@ -24,6 +24,7 @@ func parse(args []string) (*options, error) {
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    allSystems,
+		Others:     []string{binarySystem, bareSystem},
 		Conns:      1, // as in kith
 		Kills:      20,
 		KillTarget: "a peer",

@@ -46,6 +46,18 @@ func TestSmoke(t *testing.T) {
 	})
 }
 
+// TestSockets runs the rows whose clients are sockets of libzmq.
+func TestSockets(t *testing.T) {
+	if !haveLibzmq {
+		t.Skip("libzmq needs cgo")
+	}
+	smoke.Run(t, []string{"-quick", "-systems", "kith,binary,libzmq", "-only", "^(DEALER requests c=64|encrypted SUB)"}, []string{
+		`DEALER requests c=64 vs binary: kith \d+/s binary \d+/s ratio`,
+		`encrypted SUB publications 1 to 8 vs binary: kith \d+/s binary \d+/s ratio`,
+		`encrypted SUB publications 1 to 8 vs libzmq: kith \d+/s libzmq \d+/s ratio`,
+	})
+}
+
 // TestInterrupt: an interrupt ends all children, including those in C code.
 func TestInterrupt(t *testing.T) {
 	if !haveLibzmq {
