@@ -119,9 +119,9 @@ func (a *app) keygenCurveCommand() *cobra.Command {
 		Long: `Prints the three CURVE keys with which a ZeroMQ program that is not a peer connects to
 the message port of any node: the cluster's public key, and the program's own public and
 secret key. They are derived from the cluster key and NAME, so they are always the same.
-Nodes accept the programs that their configuration names: kith agent --message-client
-NAME. The program itself does not need the cluster key. docs/reference/wire.md
-describes the protocol.
+Nodes accept the programs that $KITH_MESSAGE_CLIENTS or --message-client names. The
+program itself does not need the cluster key. docs/reference/wire.md describes the
+protocol.
 
 The output is shell assignments, with the variables that examples/python-client reads.`,
 		Example: `  kith keygen curve reporter --output reporter.env
