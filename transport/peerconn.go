@@ -34,8 +34,9 @@ type peerConn struct {
 	takesRelayed atomic.Bool             // accepted: the subscriber understands kindRelay
 	hasRelayed   atomic.Bool             // accepted: the peer has sent publications to be passed on
 
-	expiry expiry    // accepted: the deadlines of plain requests
-	socket subSocket // accepted: the subscriptions of a SUB socket
+	routed atomic.Int32 // accepted: plain requests that the router has
+	expiry expiry       // accepted: the deadlines of plain requests
+	socket subSocket    // accepted: the subscriptions of a SUB socket
 
 	gotOneWay  lastUse     // accepted: it has carried messages from Send
 	unflushed  lastUse     // both: this node has sent something that Drain waits for
@@ -190,6 +191,10 @@ func (c *peerConn) Receive(rawHead, body []byte) {
 		c.m.log.Debug("rejected a packet", "peer", c.remote.Name, "from", c.remote.Endpoint, "err", err)
 		if errors.Is(err, errPrefixLimit) {
 			c.reportLimit(h)
+		}
+		if errors.Is(err, errMalformed) && c.remote.Name == "" {
+			c.warn("dropped a malformed message of a client", "from", c.remote.Endpoint, "error", err,
+				"remedy", "a DEALER sends an empty frame before the subject; see docs/reference/wire.md")
 		}
 	}
 }

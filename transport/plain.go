@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/kith-go/kith/internal/outcome"
 )
@@ -17,8 +18,9 @@ import (
 const (
 	// routerName is no subject: clients cannot address the router.
 	routerName = "plain requests"
-	// maxRouted limits the requests that the router has in progress.
-	maxRouted = 16 << 10
+	// maxRouted limits the requests that the router has in progress, including their wait for a slow
+	// reader. One connection may have maxRoutedEach of them.
+	maxRouted, maxRoutedEach = 16 << 10, 1 << 10
 
 	// subjectRouted marks a request that a node makes for a client; routedHeader has the real subject.
 	// 0.12.0 would take the node for the sender, but has no such handler, and so runs nothing.
@@ -32,15 +34,42 @@ const (
 func (c *peerConn) servePlain(h head, body []byte) error {
 	s := c.m.services.find(h.subject)
 	if len(h.headers) > 0 || s == nil || s.handler == nil || !c.m.prefersOwn(s.subject) {
-		r := c.newCall(string(h.subject), h, body)
-		r.plain = true
-		return r.admit(c.m.router)
+		c.newCall(string(h.subject), h, body).toRouter()
+		return nil
 	}
 
 	r := c.newCall(s.subject, h, body)
 	r.plain = true
 	defer c.expireAt(r.deadline) // once the timer can find the request
 	return r.admit(s)
+}
+
+// toRouter passes a plain request to the router, or refuses it. It does not block.
+func (c *call) toRouter() {
+	c.plain = true
+	if c.conn.routed.Add(1) <= maxRoutedEach {
+		_ = c.admit(c.conn.m.router) // after an error, the connection has ended
+		return
+	}
+
+	c.conn.routed.Add(-1)
+	c.conn.answerPlain(c, &outcome.Error{
+		Err: ErrOverloaded, Outcome: outcome.NotDone, Hint: fmt.Sprintf("this connection has %d routed requests in progress", maxRoutedEach),
+	})
+}
+
+// leaveRouter frees a call's share of the router, if it has one, after its answer.
+func (c *call) leaveRouter() {
+	if c.service == c.conn.m.router {
+		c.conn.routed.Add(-1)
+	}
+}
+
+// answerPlain answers a plain request with an error. It does not block.
+func (c *peerConn) answerPlain(r *call, err error) {
+	status, text := plainError(outcome.With("call", r.request.Subject, err, outcome.Unknown))
+	c.sendFromReceiver(packet{kind: kindReply, id: r.id, subject: status, body: text})
+	c.unflushed.note(c.m)
 }
 
 // prefersOwn reports whether Call would ask this node's handler of a subject at once. It does not block.
@@ -51,9 +80,9 @@ func (m *Messenger) prefersOwn(subject string) bool {
 	return len(all) > 0 && !found.early && withLowestPriority(all)[0].load == ownLoad
 }
 
-// toPlain turns the answer to a plain request into its plain form. It returns false if the answer
-// must not be sent: expirePlain has answered, or the router asks another node.
-func (c *call) toPlain(p *packet) bool {
+// takePlain handles the answer to a plain request. It sends an error itself, or lets the router ask
+// another node. It returns true if the caller must send p, which is then a reply in its plain form.
+func (c *call) takePlain(p *packet) bool {
 	if c.answered.Swap(true) {
 		return false
 	}
@@ -64,15 +93,13 @@ func (c *call) toPlain(p *packet) bool {
 
 	err := decodeError(head{value: p.value, subject: []byte(p.subject)}, p.body)
 	if c.service != c.conn.m.router && (callOptions{}).mayRetry(err) {
-		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size, plain: true}
+		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size}
 		again.parent, again.deadline = c.parent, c.deadline
-		_ = again.admit(c.conn.m.router) // after an error, the connection has ended
-		return false
+		again.toRouter()
+	} else {
+		c.conn.answerPlain(c, err)
 	}
-
-	p.kind, p.value = kindReply, 0
-	p.subject, p.body = plainError(outcome.With("call", c.request.Subject, err, outcome.Unknown))
-	return true
+	return false
 }
 
 // route is the handler of the router. The subject of its reply is the status.

@@ -57,12 +57,11 @@ func (c *peerConn) expirePlain() {
 		case r.deadline.After(now):
 			c.expireAt(now.Add(max(r.deadline.Sub(now), expiryPause)))
 		case !r.answered.Swap(true):
-			err := &outcome.Error{Op: "call", Name: r.request.Subject, Err: ErrTimedOut, Outcome: outcome.NotDone}
+			err := &outcome.Error{Err: ErrTimedOut, Outcome: outcome.NotDone}
 			if r.begun.Load() { // otherwise run will see the deadline, and refuse the request
 				err.Outcome = outcome.Unknown
 			}
-			status, text := plainError(err)
-			c.sendFromReceiver(packet{kind: kindReply, id: r.id, subject: status, body: text})
+			c.answerPlain(r, err)
 		}
 	}
 }

@@ -180,12 +180,30 @@ func TestDrainFinishesRoutedCalls(t *testing.T) {
 	})
 }
 
+// TestRouterShares: a client with many slow requests leaves room for others, and gets its own back.
+func TestRouterShares(t *testing.T) {
+	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
+		greedy, other := h.engine.open(Remote{}), h.engine.open(Remote{})
+		for id := range uint64(maxRoutedEach + 1) {
+			greedy.callPlain(id+1, "slow", Header{"node": "bravo"})
+		}
+		greedy.expectSubjects(t, "not done: overloaded")
+		other.callPlain(1, SubjectPing, Header{"node": "alpha"})
+		other.expectSubjects(t, "ok")
+
+		time.Sleep(time.Second)
+		greedy.expectSubjects(t, slices.Repeat([]string{"unknown: timed out"}, maxRoutedEach)...)
+		greedy.callPlain(1, SubjectPing, Header{"node": "alpha"})
+		greedy.expectSubjects(t, "ok")
+	})
+}
+
 // TestSlowSUBSocket: a socket that does not read loses publications, and others do not.
 func TestSlowSUBSocket(t *testing.T) {
-	runVirtual(t, Config{Limits: Limits{Prefixes: 2}}, func(t *testing.T, h *harness) {
+	runVirtual(t, Config{Limits: Limits{Prefixes: 4}}, func(t *testing.T, h *harness) {
 		slow, fast := h.engine.open(Remote{}), h.engine.open(Remote{})
 		for _, c := range []*fakeConn{slow, fast} {
-			for _, prefix := range []string{"", "a", "beyond the limit"} {
+			for _, prefix := range []string{"", "a", "beyond the sockets' half of the limit"} {
 				c.deliver(kindPlainSubscribe, 0, 0, prefix)
 			}
 		}

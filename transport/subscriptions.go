@@ -10,6 +10,7 @@ type subscriptions struct {
 	mu      sync.RWMutex
 	closed  bool
 	index   prefixIndex[*Subscription]
+	sockets map[string]int         // how many SUB sockets have each prefix
 	conns   map[*peerConn]struct{} // dialed and open
 	rounds  map[string]int         // the last one reported of each carrier
 	changed chan struct{}          // closed and replaced when Ready may succeed or fail now
@@ -51,7 +52,7 @@ func (a *announcements) confirmed(prefix string) bool {
 func (t *subscriptions) init(m *Messenger) {
 	t.m = m
 	t.conns = map[*peerConn]struct{}{}
-	t.rounds = map[string]int{}
+	t.rounds, t.sockets = map[string]int{}, map[string]int{}
 	t.changed = make(chan struct{})
 }
 

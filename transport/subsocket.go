@@ -9,7 +9,8 @@ type subSocket struct {
 	prefixes map[string]struct{}
 }
 
-// addSocket subscribes a SUB socket to a prefix.
+// addSocket subscribes a SUB socket to a prefix. All sockets together get half of Limits.Prefixes,
+// because the peers count their prefixes together with the program's.
 func (t *subscriptions) addSocket(c *peerConn, prefix string) error {
 	if err := checkSubject(prefix, true); err != nil {
 		return err
@@ -22,7 +23,10 @@ func (t *subscriptions) addSocket(c *peerConn, prefix string) error {
 	if c.isClosed() { // socketClosed is called after that
 		return ErrUnreachable
 	}
-	if _, known := s.prefixes[prefix]; !known && len(s.prefixes) >= t.m.config.Limits.Prefixes {
+	if _, known := s.prefixes[prefix]; known {
+		return nil
+	}
+	if t.sockets[prefix] == 0 && len(t.sockets) >= t.m.config.Limits.Prefixes/2 {
 		return errPrefixLimit
 	}
 	if s.entry == nil {
@@ -30,6 +34,7 @@ func (t *subscriptions) addSocket(c *peerConn, prefix string) error {
 	}
 
 	s.prefixes[prefix] = struct{}{}
+	t.sockets[prefix]++
 	if t.index.add(prefix, s.entry) {
 		t.announceLocked(prefix)
 	}
@@ -53,7 +58,14 @@ func (t *subscriptions) socketClosed(c *peerConn) {
 }
 
 func (t *subscriptions) removeSocketLocked(c *peerConn, prefix string) {
+	if _, known := c.socket.prefixes[prefix]; !known {
+		return
+	}
+
 	delete(c.socket.prefixes, prefix)
+	if t.sockets[prefix]--; t.sockets[prefix] == 0 {
+		delete(t.sockets, prefix)
+	}
 	if t.index.remove(prefix, c.socket.entry) {
 		t.announceLocked(prefix)
 	}

@@ -27,9 +27,6 @@ type server struct {
 	takesSUB bool
 }
 
-// maxBody is the limit of a server for bodies.
-const maxBody = 2 << 20
-
 // eachServer runs a test with a server of each engine, without and with a key.
 func eachServer(t *testing.T, test func(t *testing.T, s *server)) {
 	for name, newEngine := range engines {
@@ -46,7 +43,7 @@ func newServer(t *testing.T, newEngine constructor, key clusterkey.Key) *server 
 func newNamedServer(t *testing.T, name string, newEngine constructor, key clusterkey.Key) *server {
 	t.Helper()
 	e := newEngine(zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: key, Clients: []string{"dashboard"}})
-	m, err := transport.New(transport.Config{Name: name, Engine: e, Limits: transport.Limits{Message: maxBody}})
+	m, err := transport.New(transport.Config{Name: name, Engine: e, Limits: transport.Limits{Message: 1 << 20}})
 	if err != nil {
 		t.Fatal(err)
 	}

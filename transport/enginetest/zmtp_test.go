@@ -72,10 +72,10 @@ func TestOversizedHandshakes(t *testing.T) {
 func TestOversizedMessage(t *testing.T) {
 	n := startZMTP(t, "alpha", 1)
 	ready := "\x04\x1c\x05READY\x0bSocket-Type\x00\x00\x00\x06DEALER"
-	c := n.Visit(greeting("NULL") + ready + "\x01\x01\x01\x02\x00\x00\x00\x00\x00\x80\x00\x00")
+	c := n.Visit(greeting("NULL") + ready + "\x01\x01\x01\x02\x00\x00\x00\x00\x00\x20\x00\x00")
 	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
 	answer, err := io.ReadAll(c)
-	if err != nil || !strings.Contains(string(answer), "\x84\x07") || !strings.Contains(string(answer), "frame of 8388608 bytes") {
+	if err != nil || !strings.Contains(string(answer), "\x84\x07") || !strings.Contains(string(answer), "frame of 2097152 bytes") {
 		t.Errorf("received %q, %v", answer, err)
 	}
 }

@@ -9,7 +9,7 @@
 // A cluster can mix this engine with zmtp. It differs in what libzmq's sockets do not allow:
 //
 //   - A SUB socket cannot connect, because the port is a ROUTER.
-//   - A client's frame of more than about 1 MiB closes its connection, without an answer.
+//   - A client's frame of more than about 1 MiB gets no answer before its connection closes.
 //   - Neither the number of connections is limited, nor what a client sends before it has authenticated.
 //   - A ROUTER does not see the end of a connection. In a fleet, a node needs up to 2.5 seconds to notice
 //     that a caller has crashed. A plain request, or one through a broker, continues without its client.

@@ -75,7 +75,7 @@ func (l *link) send(m peering.Message) error {
 func (l *link) receive(frames [][]byte) error {
 	l.session.Heard()
 	err := l.session.Frame(frames[0], len(frames) > 1)
-	for err == nil && l.session.NextFrameLimit() > 0 {
+	for err == nil && l.session.InMessage() {
 		frames = frames[1:]
 		err = l.session.Frame(frames[0], len(frames) > 1)
 	}

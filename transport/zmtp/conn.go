@@ -157,11 +157,10 @@ func (c *conn) receive() error {
 		} else {
 			err = c.receivePlain(h, frames)
 		}
-		c.in.largest = c.session.NextFrameLimit()
 		switch {
 		case err != nil:
 			return err
-		case h.command, c.in.largest > 0:
+		case h.command, c.session.InMessage():
 		case h.more:
 			frames++
 		default:

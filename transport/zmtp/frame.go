@@ -55,7 +55,6 @@ type header struct {
 type reader struct {
 	src        io.Reader
 	limit      int // of the buffer's size
-	largest    int // of the next frame, if that is above maxFrame
 	buf        []byte
 	begin, end int // of the bytes in buf that have not been consumed
 }
@@ -118,8 +117,8 @@ func (r *reader) header() (h header, err error) {
 		size = binary.BigEndian.Uint64(r.buf[r.begin+1:])
 	}
 	r.begin += n
-	if limit := max(maxFrame, r.largest); size > uint64(limit) {
-		return h, fmt.Errorf("%w: %w: frame of %d bytes, the limit is %d", errProtocol, transport.ErrTooLarge, size, limit)
+	if size > uint64(maxFrame) {
+		return h, fmt.Errorf("%w: %w: frame of %d bytes, the limit is %d", errProtocol, transport.ErrTooLarge, size, maxFrame)
 	}
 	return header{more: flags&flagMore != 0, command: flags&flagCommand != 0, size: int(size)}, nil
 }

@@ -12,9 +12,16 @@ import (
 const (
 	// maxFrames is how many frames of a client's message are kept. Further ones are dropped.
 	maxFrames = 64
-	// maxRequests limits the unanswered requests of a connection. Only a client that reads no answers
-	// gets there, because the handlers' queues are shorter.
-	maxRequests = 1 << 20
+	// maxMessage limits the bytes of all its frames.
+	maxMessage = 2 * MaxFrame
+	// maxUnread is how many bytes of requests and answers a session keeps beyond Setup.MaxBacklog.
+	// Then the connection ends, because an answer must not be dropped.
+	maxUnread = 64 << 20
+	// smallAnswer is the size up to which an answer is queued even if the backlog is full. All errors
+	// are smaller.
+	smallAnswer = 8 << 10
+	// entryOverhead is about the memory of a request or a waiting answer, beside its frames.
+	entryOverhead = 128
 	// ownID is set in the IDs that a session gives to requests.
 	ownID = 1 << 63
 )
@@ -35,6 +42,7 @@ type client struct {
 	lastID   uint64
 	requests map[uint64]request // the unanswered ones, by the session's ID
 	ids      map[request]uint64 // the reverse, for binary requests
+	held     int                // the memory of those, in bytes
 	envelope Envelope           // of the messages that answer no entry of requests
 	binary   bool               // the client has sent a binary message without a broker
 	quiet    bool               // it has sent another message, so it expects no heartbeats
@@ -47,6 +55,8 @@ type request struct {
 	plain    bool
 }
 
+func (r request) memory() int { return len(r.envelope) + entryOverhead }
+
 // SetSocketType records the type of the other end's socket, before the first frame.
 func (s *Session) SetSocketType(name string) {
 	s.mu.Lock()
@@ -57,21 +67,16 @@ func (s *Session) SetSocketType(name string) {
 // IsSubscriber reports whether a socket of this type connects to a PUB socket.
 func IsSubscriber(socketType string) bool { return socketType == "SUB" || socketType == "XSUB" }
 
-// NextFrameLimit is positive while a message of a client is incomplete. The engine then passes the next
-// frame to Frame, too, and that frame may have so many bytes.
-func (s *Session) NextFrameLimit() int {
-	if len(s.client.frames) == 0 {
-		return 0
-	}
-	return s.in.maxPacket + MaxFrame
-}
+// InMessage reports whether a message of a client is incomplete. The engine then passes the next frame
+// to Frame, too.
+func (s *Session) InMessage() bool { return len(s.client.frames) > 0 }
 
 // isFromClient reports whether a frame belongs to a client. A node begins with a hello in one frame.
 func (s *Session) isFromClient(frame []byte, more bool) bool {
 	if s.in.receiver != nil || s.dialed != "" {
 		return s.out.toClient // only this goroutine writes it
 	}
-	return more || len(s.client.frames) > 0 || s.client.isSUB || !isNodeFrame(frame)
+	return more || s.InMessage() || s.client.isSUB || !isNodeFrame(frame)
 }
 
 func isNodeFrame(frame []byte) bool { return !isPlain(frame) && frame[0] >= ownFrames }
@@ -79,7 +84,7 @@ func isNodeFrame(frame []byte) bool { return !isPlain(frame) && frame[0] >= ownF
 // clientFrame collects the frames of a message, and processes it after the last one.
 func (s *Session) clientFrame(frame []byte, more bool) error {
 	c := &s.client
-	if c.size += len(frame); c.size > s.in.maxPacket+MaxFrame {
+	if c.size += len(frame); c.size > maxMessage {
 		return fmt.Errorf("%w: message of at least %d bytes", transport.ErrTooLarge, c.size)
 	}
 	if n := len(c.frames); n < maxFrames {
@@ -203,14 +208,20 @@ func (s *Session) binaryMessage(e Envelope, head, body []byte) error {
 	return nil
 }
 
-// beginLocked notes the arrival of a request. A REQ socket that sends one has given up the previous
-// one (ZMQ_REQ_RELAXED), and would take its answer for the next.
-func (c *client) beginLocked(r request) {
+// beginLocked notes the arrival of a request. It fails if the client reads too few answers.
+func (s *Session) beginLocked(r request) error {
+	c := &s.client
 	c.quiet = c.quiet || r.plain
-	if c.isREQ {
+	if c.isREQ { // it has given up its previous request (ZMQ_REQ_RELAXED), and must not get that answer
 		clear(c.requests)
 		clear(c.ids)
+		c.held = 0
 	}
+
+	if c.held+s.out.bytes[transport.Ordinary]-maxUnread > s.node.setup.MaxBacklog {
+		return fmt.Errorf("%w: the client does not read its answers", transport.ErrOverloaded)
+	}
+	return nil
 }
 
 // track passes a request to the receiver under an ID of the session.
@@ -221,33 +232,36 @@ func (s *Session) track(r request, head, body []byte) error {
 	if c.requests == nil {
 		c.requests, c.ids = map[uint64]request{}, map[request]uint64{}
 	}
-	c.beginLocked(r)
+	err := s.beginLocked(r)
 	c.lastID++
 	id := c.lastID | ownID
-	if c.requests[id] = r; !r.plain {
+	c.requests[id] = r
+	c.held += r.memory()
+	if !r.plain {
 		c.ids[r] = id
 	}
-	unanswered := len(c.requests)
 	s.mu.Unlock()
 
-	if unanswered > maxRequests {
-		return fmt.Errorf("%w: the client reads no answers", transport.ErrOverloaded)
+	if err == nil {
+		setPacketID(head, id)
+		s.in.receiver.Receive(head, body)
 	}
-	setPacketID(head, id)
-	s.in.receiver.Receive(head, body)
-	return nil
+	return err
 }
 
-// reject answers a request that the receiver does not get. A client that does not read loses the answer.
+// reject answers a request that the receiver does not get.
 func (s *Session) reject(r request, first []byte, cause error) error {
 	p := transport.Packet{Head: first, Body: []byte(cause.Error())}
 	return s.change(func(q *queue) error {
-		s.client.beginLocked(r)
-		if !s.isFull(q.bytes[transport.Ordinary], p.Size()) {
-			q.addForClient(transport.Ordinary, r.envelope, p, nil)
-		}
-		return nil
+		err := s.beginLocked(r)
+		q.addForClient(transport.Ordinary, r.envelope, p, nil)
+		return err
 	})
+}
+
+// isAnswer reports whether a packet for a client answers a request with an ID of the session.
+func isAnswer(p transport.Packet) bool {
+	return packetID(p.Head)&ownID != 0 && (p.Head[0] == kindReply || p.Head[0] == kindError)
 }
 
 // sendLocked queues a packet in the form that the client expects. It drops the answer to a request
@@ -255,13 +269,14 @@ func (s *Session) reject(r request, first []byte, cause error) error {
 func (c *client) sendLocked(q *queue, class transport.Class, p transport.Packet, copied *[]byte) {
 	r, id := request{envelope: c.envelope, plain: c.isSUB}, packetID(p.Head)
 
-	if id&ownID != 0 && (p.Head[0] == kindReply || p.Head[0] == kindError) {
+	if isAnswer(p) {
 		var awaited bool
 		if r, awaited = c.requests[id]; !awaited {
 			return
 		}
 		delete(c.requests, id)
 		delete(c.ids, r)
+		c.held -= r.memory()
 	}
 
 	if r.plain {
@@ -308,7 +323,7 @@ func (s *Session) Refusal(err error) (m Message, ok bool) {
 	}
 
 	m.Frame = append(make([]byte, Headroom), refusal...)
-	if len(s.client.frames) == 0 {
+	if !s.InMessage() {
 		return m, true
 	}
 

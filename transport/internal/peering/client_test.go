@@ -2,6 +2,7 @@ package peering
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -115,6 +116,22 @@ func FuzzClientFrames(f *testing.F) {
 			t.Errorf("the session keeps %v", e.client.requests)
 		}
 	})
+}
+
+// TestClientThatDoesNotRead: no answer is dropped, and the connection ends before envelopes fill the memory.
+func TestClientThatDoesNotRead(t *testing.T) {
+	e := newEnd(t, "bravo", "")
+	e.node.setup.MaxBacklog = 1
+	address := strings.Repeat("a", maxEnvelope-4)
+
+	for range maxUnread/maxEnvelope + 2 {
+		if err := e.putFrames(address, "", "subject"); errors.Is(err, transport.ErrOverloaded) {
+			return
+		}
+		e.replyTo(t, e.packets[0])
+		e.packets = e.packets[:0]
+	}
+	t.Errorf("the connection stays open with %d bytes waiting", e.Backlog())
 }
 
 // TestHeartbeatsOnlyToBinaryClients: other clients would take a heartbeat for an answer or a publication.

@@ -23,7 +23,7 @@ const (
 	// sealedSize is the same for encrypted connections: one side decrypts a part while the other one encrypts the
 	// next.
 	sealedSize = 64 << 10
-	// MaxFrame is the maximum size of a frame that a peer may send, and of the first frame of a client.
+	// MaxFrame is the maximum size of a frame that a peer or client may send.
 	MaxFrame = partSize + 2*transport.MaxHead
 	// window is how many bytes may be sent to a peer without an acknowledgement.
 	window = 8 << 20
@@ -127,7 +127,10 @@ func (q *queue) add(class transport.Class, p transport.Packet, copied *[]byte) {
 func (q *queue) addForClient(class transport.Class, e Envelope, p transport.Packet, copied *[]byte) (first []byte) {
 	m := Message{Envelope: e, Body: p.Body, Two: true, copied: copied}
 	m.size[class] = p.Size()
-	q.bytes[class] += p.Size()
+	if e != "" {
+		m.size[class] += len(e) + entryOverhead
+	}
+	q.bytes[class] += m.size[class]
 	q.mixed += m.size[transport.Bulk]
 
 	end := Headroom + len(p.Head)

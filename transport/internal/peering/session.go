@@ -114,7 +114,7 @@ func (s *Session) Heard() { s.heard.Store(int64(time.Since(s.node.started))) }
 
 // Frame takes the first frame of a message. If more is set, a second one follows: Room returns the memory
 // for it, and Second takes it. Further frames are dropped by the engine. The frame is valid during the call.
-// All frames of a client go to Frame; see NextFrameLimit.
+// All frames of a client go to Frame; see InMessage.
 //
 // After an error the engine ends the session. If it accepted the connection, it sends Refusal first.
 func (s *Session) Frame(frame []byte, more bool) error {

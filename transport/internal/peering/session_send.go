@@ -41,7 +41,8 @@ func (s *Session) send(class transport.Class, copied *[]byte, packets ...transpo
 	}
 
 	return s.change(func(q *queue) error {
-		if s.isFull(q.bytes[class], size) {
+		mustQueue := q.toClient && len(packets) == 1 && size <= smallAnswer && isAnswer(packets[0])
+		if !mustQueue && s.isFull(q.bytes[class], size) {
 			return transport.ErrFull
 		}
 		for _, p := range packets {

@@ -56,7 +56,7 @@ func (e *end) put(first, second []byte, two bool) error {
 	if err := e.Frame(first, two); err != nil || !two {
 		return err
 	}
-	if e.NextFrameLimit() > 0 {
+	if e.InMessage() {
 		return e.Frame(second, false)
 	}
 	room, err := e.Room(len(second))
