@@ -123,7 +123,7 @@ func (s *Session) clientMessage(frames [][]byte) error {
 	case e == "" && len(frames[0]) == 0:
 		return errEmptyFrame
 	case e == "" && s.in.receiver == nil && isNodeFrame(frames[0]):
-		return errNoHello
+		return refuseNoHello()
 	}
 
 	if err := s.openClient(); err != nil {

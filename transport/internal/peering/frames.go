@@ -61,7 +61,6 @@ const (
 var (
 	errFrame      = errors.New("kith: malformed frame")
 	errEmptyFrame = fmt.Errorf("%w: empty frame", errFrame)
-	errNoHello    = refuse(RefusedNoHello, "the first message must be a hello")
 	errVersion    = errors.New("kith: unsupported version of the wire protocol")
 )
 
@@ -163,6 +162,8 @@ func (e *RefusedError) Unwrap() error { return &transport.RefusedError{Text: e.T
 func refuse(why Reason, format string, args ...any) error {
 	return &RefusedError{why, fmt.Sprintf(format, args...)}
 }
+
+func refuseNoHello() error { return refuse(RefusedNoHello, "the first message must be a hello") }
 
 // Refusal returns the message that reports to the peer why err ends the connection, or nil if err
 // is not about something that the other side sent.

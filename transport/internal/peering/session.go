@@ -196,7 +196,7 @@ func (s *Session) open(frame []byte) error {
 	case frame[0] == FrameHello:
 		return s.greeted(frame)
 	}
-	return errNoHello
+	return refuseNoHello()
 }
 
 // welcomed processes the first message on a connection that this node dialed.
