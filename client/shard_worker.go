@@ -90,9 +90,6 @@ type ShardOptions struct {
 	// Machines says that the function calls shard.Machine.Serve, which then answers all calls in
 	// place of Handler. A shard loads until then.
 	Machines bool
-	// Rehearsals and NoRehearsals are the options of package shard. With both, NoRehearsals applies.
-	Rehearsals   bool
-	NoRehearsals bool
 	// Ready, if not nil, is called with the session before the worker gets any shard.
 	Ready func(*Session)
 }
@@ -260,15 +257,15 @@ func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(
 
 // shardWorker runs the shards and the calls of one stream.
 type shardWorker struct {
-	name    string
-	count   int
-	fn      func(context.Context, *Shard) error
-	options ShardOptions
-	session *Session
-	joined  bool // the agent has accepted the worker
-	hangs   journal.Hangs
-	budget  journal.Budget
-	cluster atomic.Pointer[string] // see Shard.cluster
+	name     string
+	count    int
+	fn       func(context.Context, *Shard) error
+	options  ShardOptions
+	session  *Session
+	joined   bool // the agent has accepted the worker
+	hangs    journal.Hangs
+	reporter journal.Reporter
+	patches  patchCheck
 
 	ctx     context.Context // ends with the session or the stream
 	end     context.CancelCauseFunc
@@ -380,7 +377,6 @@ func (w *shardWorker) own(e ShardEvent) {
 		if err == nil {
 			s.Loaded()
 			<-s.Draining()
-			s.journal.Drain(w.options.DrainTimeout)
 		}
 		s.finish()
 

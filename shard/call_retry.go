@@ -22,7 +22,7 @@ var ErrForgotten = journal.ErrForgotten
 
 // ErrNoResult is returned by [Do] and [Machine.Do] with the outcome done: the event has taken effect
 // once, but there is no result. It cannot be encoded, or the request is repeated and its result was
-// dropped to make room (see [KeepRequests]) or by an owner that used [OpenJournal].
+// dropped to make room (see [KeepRequests]).
 var ErrNoResult = journal.ErrNoResult
 
 const (
@@ -36,9 +36,10 @@ const (
 type DoOption struct{ id string }
 
 // RequestID identifies an event, with 1 to 128 bytes of UTF-8 without control characters. While the
-// shard keeps the ID (see [KeepRequests]), a call that repeats it gets the first result, also from
-// a later owner and whatever its event or key is. So an ID must be unique in the set. An event that
-// was not done does not use up its ID. See also [StrictRequestIDs].
+// shard keeps the ID (see [KeepRequests]), a call that repeats it with the same key gets the first
+// result, also from a later owner and whatever its event is. With another key it is a new request.
+// [Machine.Do] has no key, so its ID matches that ID with any key. An event that was not done does not
+// use up its ID.
 func RequestID(id string) DoOption { return DoOption{id} }
 
 // requestID returns "" if the options have no ID.

@@ -17,11 +17,11 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
-func (s *service) reshardWith(count int, split func(*tally, func(string) *tally)) {
+func (s *service) reshardWith(count int, split func(*tally, func(string) *tally), options ...shard.ReshardOption) {
 	s.t.Helper()
 
 	s.count = count
-	if err := shard.Reshard(s.t.Context(), s.set("alpha"), (*tally).add, split); err != nil {
+	if err := shard.Reshard(s.t.Context(), s.set("alpha"), (*tally).add, split, options...); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -39,7 +39,7 @@ func (s *service) undoReshard(force bool) {
 
 func splitNothing(*tally, func(string) *tally) {}
 
-func TestWrongSplitIsReportedAndUndone(t *testing.T) {
+func TestWrongSplitFailsUnlessItIsAllowed(t *testing.T) {
 	wrongKey := func(from *tally, to func(string) *tally) {
 		for key, n := range *from {
 			(*to("user/" + key))[key] = n
@@ -52,19 +52,28 @@ func TestWrongSplitIsReportedAndUndone(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		count int
-		split func(*tally, func(string) *tally)
-		want  string
+		count      int
+		split      func(*tally, func(string) *tally)
+		want, name string
 	}{
-		{4, splitNothing, "state had data, and is empty"},
-		{4, overwrite, "state had 20 entries, and has 3"},
-		{4, wrongKey, `split has used the key "user/`},
-		{1, wrongKey, "none of the keys of the recent calls"},
+		{4, splitNothing, "state had data, and is empty", "state"},
+		{4, overwrite, "state had 20 entries, and has 3", "state"},
+		{4, wrongKey, `split has used the key "user/`, "keys"},
+		{1, wrongKey, "none of the keys of the recent calls", "keys"},
 	} {
 		withService(t, 1, c.count, func(t *testing.T, s *service) {
 			s.visitKeys(1)
-			s.reshardWith(3, c.split)
-			s.wantWarnings(c.want, "former copy")
+			before, _ := s.journalKeys()
+			err := shard.Reshard(t.Context(), s.Node("alpha").Shards(setName, 3), (*tally).add, c.split)
+			wantNotDone(t, err, shard.ErrInvalid, c.want)
+			wantNotDone(t, err, shard.ErrInvalid, fmt.Sprintf("shard.AllowLoss(%q)", c.name))
+			s.wantWarnings()
+			if after, _ := s.journalKeys(); !slices.Equal(after, before) {
+				t.Errorf("the keys were %q, and are %q", before, after)
+			}
+
+			s.reshardWith(3, c.split, shard.AllowLoss(c.name))
+			s.wantWarnings("former copy")
 			s.hold("alpha").release()
 
 			s.undoReshard(false)
@@ -101,7 +110,7 @@ func TestUndoAfterNewEventsMustBeForced(t *testing.T) {
 func TestRollBackKeepsTheFormerCopy(t *testing.T) {
 	withService(t, 1, 2, func(t *testing.T, s *service) {
 		s.visitKeys(1)
-		s.reshardWith(5, splitNothing)
+		s.reshardWith(5, splitNothing, shard.AllowLoss("state"))
 		s.reshardWith(2, (*tally).split)
 
 		if _, err := shard.UndoReshard(t.Context(), intercepted(t, s.set("alpha"), failAfter(2)), true); err == nil {
@@ -122,6 +131,9 @@ func TestRollBackKeepsTheFormerCopy(t *testing.T) {
 func TestFormerCopyGivesWay(t *testing.T) {
 	withService(t, 3, 4, func(t *testing.T, s *service) {
 		s.visitKeys(1)
+		for _, count := range []int{3, 4} { // turns the records into snapshots
+			s.reshardWith(count, (*tally).split)
+		}
 		_, used := s.journalKeys()
 		s.setJournalLimits(kith.Limits{StateBytes: uint64(used)})
 		s.reshardWith(3, (*tally).split)
@@ -206,37 +218,28 @@ func TestFormerCopyOutlastsAWriteThatCannotFit(t *testing.T) {
 	})
 }
 
-func TestFormerCopyOutlastsOptionalWrites(t *testing.T) {
-	for name, apply := range map[string]func(*[]*int, int) int{
-		"snapshot": func(all *[]*int, _ int) int { *all = make([]*int, 300); return 0 },
-		"report":   func(all *[]*int, n int) int { *all = []*int{&n, &n}; return 0 },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withFormerCopy(t, func(t *testing.T, s *service) {
-				s.setJournalLimits(smallTxns)
-				other := s.Node("alpha").Shards("other", 1)
-				var worker sync.WaitGroup
-				worker.Go(func() { _ = other.Run(within(t, 10*time.Second), serveMachine(apply)) })
-				if _, err := shard.Do[int](t.Context(), other, "", 1); err != nil {
-					t.Fatal(err)
-				}
-
-				s.leaveRoom(0)
-				worker.Wait()
-				if err := other.DeleteJournals(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-				s.wantCopyOf(2, 1)
-			})
+func TestFormerCopyOutlastsAReport(t *testing.T) {
+	withFormerCopy(t, func(t *testing.T, s *service) {
+		other := s.Node("alpha").Shards("other", 1)
+		var worker sync.WaitGroup
+		worker.Go(func() {
+			_ = other.Run(within(t, 10*time.Second), serveMachine(func(pair *[2]*int, n int) int { *pair = [2]*int{&n, &n}; return 0 }))
 		})
-	}
+
+		s.leaveRoom(600) // for the head and the record
+		if _, err := shard.Do[int](t.Context(), other, "", 1); err != nil {
+			t.Fatal(err)
+		}
+		worker.Wait()
+		s.wantWarnings("former copy")
+	})
 }
 
 // TestRestoreOfACopyThatGivesWay: the copy goes after the restore has read it.
 func TestRestoreOfACopyThatGivesWay(t *testing.T) {
 	withService(t, 1, 2, func(t *testing.T, s *service) {
 		s.visitKeys(1)
-		s.reshardWith(5, splitNothing)
+		s.reshardWith(5, splitNothing, shard.AllowLoss("state"))
 		s.reshardWith(2, (*tally).split)
 		s.leaveRoom(0)
 
@@ -302,36 +305,11 @@ func TestReshardNeedsACopyThatMayFit(t *testing.T) {
 	}
 }
 
-// TestLossProtectsItsCopyWhileItIsReported: the set has new events, and returns to its old count.
-func TestLossProtectsItsCopyWhileItIsReported(t *testing.T) {
-	for _, reported := range []bool{true, false} {
-		withService(t, 1, 2, func(t *testing.T, s *service) {
-			s.visitKeys(1)
-			s.reshardWith(5, splitNothing)
-			stop := s.run("alpha", serveTally())
-			wantHit(t, s.set("alpha"), "new", 1)
-			stop()
-
-			want := 2
-			if !reported {
-				want = 5
-				if _, err := s.Node("alpha").KV().Commit(t.Context(), kv.Txn().Then(kv.OpDeletePrefix(journal.ReportPrefix(setName)))); err != nil {
-					t.Fatal(err)
-				}
-			}
-			s.reshardWith(2, (*tally).split)
-			if s.undoReshard(reported); s.count != want {
-				t.Errorf("reported: %t: the copy has %d shards, want %d", reported, s.count, want)
-			}
-		})
-	}
-}
-
 // After a loss, a user may correct split and try other counts.
 func TestNextReshardKeepsTheCompleteCopy(t *testing.T) {
 	withService(t, 1, 2, func(t *testing.T, s *service) {
 		s.visitKeys(1)
-		s.reshardWith(5, splitNothing)
+		s.reshardWith(5, splitNothing, shard.AllowLoss("state"))
 		for _, count := range []int{7, 2, 5} {
 			s.reshardWith(count, (*tally).split)
 		}
@@ -342,7 +320,7 @@ func TestNextReshardKeepsTheCompleteCopy(t *testing.T) {
 
 // crashAtSwitch reshards three shards to four. The process ends just before or after the transaction
 // that replaces the journals.
-func (s *service) crashAtSwitch(after bool, split func(*tally, func(string) *tally)) {
+func (s *service) crashAtSwitch(after bool) {
 	s.t.Helper()
 
 	crashed := false
@@ -360,7 +338,7 @@ func (s *service) crashAtSwitch(after bool, split func(*tally, func(string) *tal
 		crashed = true
 		return kv.TxnResult{}, errNoReply
 	})
-	if err := shard.Reshard(s.t.Context(), next, (*tally).add, split); !errors.Is(err, errNoReply) {
+	if err := shard.Reshard(s.t.Context(), next, (*tally).add, (*tally).split); !errors.Is(err, errNoReply) {
 		s.t.Fatalf("got %v, want no reply", err)
 	}
 }
@@ -372,17 +350,10 @@ func TestEarlierCopyLastsUntilTheSwitch(t *testing.T) {
 			_, used := s.journalKeys()
 			s.setJournalLimits(kith.Limits{TxnOps: 5})
 			s.leaveRoom(int64(used) * percent / 100)
-			s.crashAtSwitch(false, (*tally).split)
+			s.crashAtSwitch(false)
 			s.wantCopyOf(2, 1)
 		})
 	}
-}
-
-func TestLossIsReportedWithTheSwitch(t *testing.T) {
-	withFormerCopy(t, func(_ *testing.T, s *service) {
-		s.crashAtSwitch(true, splitNothing)
-		s.wantWarnings("lost data", "former copy")
-	})
 }
 
 // TestEarlierCopyEndsWithTheSwitch: the next copy has no room.
@@ -390,8 +361,7 @@ func TestEarlierCopyEndsWithTheSwitch(t *testing.T) {
 	withFormerCopy(t, func(t *testing.T, s *service) {
 		_, used := s.journalKeys()
 		s.leaveRoom(int64(used) / 2)
-		s.crashAtSwitch(true, splitNothing)
-		s.wantWarnings("lost data")
+		s.crashAtSwitch(true)
 		_, err := shard.UndoReshard(t.Context(), s.set("alpha"), true)
 		wantNotDone(t, err, shard.ErrNoFormerJournals, "")
 	})
@@ -407,7 +377,7 @@ func withRollBack(t *testing.T, test func(*testing.T, *service)) {
 			wantHit(t, s.set("alpha"), fmt.Sprintf("%0400d", i), 1)
 		}
 		stop()
-		s.reshardWith(5, splitNothing)
+		s.reshardWith(5, splitNothing, shard.AllowLoss("state"))
 		s.reshardWith(2, (*tally).split)
 		test(t, s)
 	})
@@ -450,35 +420,4 @@ func TestUnfinishedRestoreDisplacesOtherCopies(t *testing.T) {
 		s.undoReshard(true)
 		s.visitKeys(2)
 	})
-}
-
-// TestDrainAfterASnapshotWithoutRoom: the drain saves the state if it fits by then, or else reports it.
-func TestDrainAfterASnapshotWithoutRoom(t *testing.T) {
-	grow := func(all *[]int, n int) int { *all = make([]int, n); return 0 }
-	for _, fits := range []bool{true, false} {
-		withFormerCopy(t, func(t *testing.T, s *service) {
-			other := s.Node("alpha").Shards("other", 1)
-			var worker sync.WaitGroup
-			worker.Go(func() { _ = other.Run(within(t, time.Minute), serveMachine(grow)) })
-			if _, err := shard.Do[int](t.Context(), other, "", 1000); err != nil {
-				t.Fatal(err)
-			}
-			s.leaveRoom(1000) // for a report
-			time.Sleep(2 * journal.IdleTime)
-
-			want := []string{"no room for a snapshot", "former copy"}
-			if fits {
-				want = want[1:]
-				s.leaveRoom(1 << 20)
-			}
-			worker.Wait()
-			s.wantWarnings(want...)
-
-			entries, err := other.JournalAdmin().Store.List(t.Context(), journal.SetPrefix("other"), 0)
-			saved := slices.ContainsFunc(entries, func(e kv.Entry) bool { return strings.Contains(string(e.Value), "[0,0,") })
-			if err != nil || saved != fits {
-				t.Errorf("fits: %t, saved: %t, error: %v", fits, saved, err)
-			}
-		})
-	}
 }

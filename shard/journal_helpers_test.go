@@ -35,10 +35,11 @@ type notesJournal = shard.Journal[notes, string]
 // heldShard is the only shard of a set, which a test owns until it calls release.
 type heldShard struct {
 	*shard.Shard
-	t       *testing.T
-	ctx     context.Context
-	release func() error
-	crashed atomic.Bool
+	t         *testing.T
+	ctx       context.Context
+	release   func() error
+	crashed   atomic.Bool
+	noPatches atomic.Bool // as below state.PatchFeature
 
 	// intercept, if not nil, gets each transaction of the journal, and the function that sends it.
 	intercept func(t journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error)
@@ -58,7 +59,7 @@ func (s *service) hold(node string, options ...shard.Option) *heldShard {
 	return h
 }
 
-// crash is release without a last snapshot, so the next owner replays the events.
+// crash is release without any further write.
 func (h *heldShard) crash() {
 	h.crashed.Store(true)
 	h.release()
@@ -67,6 +68,7 @@ func (h *heldShard) crash() {
 func (h *heldShard) JournalHost() journal.Host {
 	host := h.Shard.JournalHost()
 	host.Store = interceptedStore{host.Store, h}
+	host.AllowsPatches = func() bool { return !h.noPatches.Load() }
 	return host
 }
 
@@ -144,5 +146,43 @@ func (s *service) journalKeys() (keys []string, bytes int) {
 func (s *service) setJournalLimits(limits kith.Limits) {
 	if err := s.Node("alpha").SetLimits(s.t.Context(), limits); err != nil {
 		s.t.Fatal(err)
+	}
+}
+
+func serveMachine[State, Event, Result any](apply func(*State, Event) Result) function {
+	return func(ctx context.Context, s *shard.Shard) error {
+		m, err := shard.OpenMachine(ctx, s, apply)
+		if err != nil {
+			return err
+		}
+		return m.Serve(nil)
+	}
+}
+
+// send sends the events 1 to n, and returns the last result.
+func (s *service) send(n int) (result int) {
+	s.t.Helper()
+
+	for i := range n {
+		var err error
+		if result, err = shard.Do[int](s.t.Context(), s.set("alpha"), "", i+1); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	return result
+}
+
+// wantWarnings checks that there is one warning or notice about journals for each text.
+func (s *service) wantWarnings(texts ...string) {
+	s.t.Helper()
+
+	checkup := s.Node("alpha").Checkup(s.t.Context())
+	got := checkup.Warnings
+	for _, f := range checkup.Status.Notices {
+		got = append(got, f.Text)
+	}
+	got = slices.DeleteFunc(got, func(w string) bool { return !strings.Contains(w, "journal") })
+	if !slices.EqualFunc(got, texts, strings.Contains) {
+		s.t.Errorf("got the warnings %q, want %q", got, texts)
 	}
 }

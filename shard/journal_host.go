@@ -31,21 +31,20 @@ func (s *Shard) JournalHost() journal.Host {
 	}
 
 	return journal.Host{
-		Set:        s.set.name,
-		Count:      s.set.count,
-		Index:      s.index,
-		Fence:      s,
-		Store:      store,
-		Untouched:  store.Untouched,
-		Log:        s.set.manager.log,
-		Late:       s.set.manager.late,
-		Context:    s.ctx,
-		GiveUp:     s.cancel,
-		Guard:      &s.journal,
-		Hangs:      &server.hangs,
-		Budget:     &server.budget,
-		Rehearsals: s.set.rehearsals,
-		Cluster:    store.cluster,
+		Set:           s.set.name,
+		Count:         s.set.count,
+		Index:         s.index,
+		Fence:         s,
+		Store:         store,
+		Untouched:     store.Untouched,
+		Log:           s.set.manager.log,
+		Late:          s.set.manager.late,
+		Context:       s.ctx,
+		GiveUp:        s.cancel,
+		Guard:         &s.journal,
+		Hangs:         &server.hangs,
+		Reporter:      &server.reporter,
+		AllowsPatches: store.allowsPatches,
 		Serve: func(requests journal.Handler, others transport.Handler) error {
 			s.journal.SetHandler(requests)
 			s.Handle(others)
@@ -61,7 +60,6 @@ func (s *Set) JournalAdmin() journal.Admin {
 		Count:       s.count,
 		Store:       s.journalStore(),
 		Log:         s.manager.log,
-		Rehearsals:  s.rehearsals,
 		Lock:        s.lockJournals,
 		StopWorkers: s.stopWorkers,
 	}
@@ -204,9 +202,9 @@ func (s journalStore) Untouched(t journal.Txn, at kv.Revision, n int) (untouched
 	return untouched
 }
 
-func (s journalStore) cluster(context.Context) (id string) {
-	_ = s.replica.View(func(m *state.Machine) { id = m.Cluster().GetId() }) // reading the journal reports that error
-	return id
+func (s journalStore) allowsPatches() (allowed bool) {
+	_ = s.replica.View(func(m *state.Machine) { allowed = m.Cluster().GetFeature() >= state.PatchFeature }) // the write reports that error
+	return allowed
 }
 
 func (s journalStore) Limits(context.Context) (limits journal.Limits, _ error) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
@@ -25,7 +24,7 @@ type Machine[State, Event, Result any] struct {
 type MachineOption func(*machineOptions)
 
 type machineOptions struct {
-	journal journal.Options
+	keep    journal.Retention
 	invalid error
 }
 
@@ -36,16 +35,10 @@ type machineOptions struct {
 // times n, or times 10,000 if n is less, the oldest IDs lose their results; see [ErrNoResult].
 func KeepRequests(d time.Duration, n int) MachineOption {
 	return func(o *machineOptions) {
-		if o.journal.Keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
+		if o.keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
 			o.invalid = fmt.Errorf("%w: KeepRequests(%v, %d): both must be positive", ErrInvalid, d, n)
 		}
 	}
-}
-
-// StrictRequestIDs makes a machine refuse a call of [Do] whose [RequestID] it has seen with another
-// key, with [ErrInvalid]. By default that call gets the first result, and kith doctor reports it.
-func StrictRequestIDs() MachineOption {
-	return func(o *machineOptions) { o.journal.StrictIDs = true }
 }
 
 // OpenMachine is [OpenJournal] for a function that returns a result, and blocks and fails in the
@@ -53,14 +46,8 @@ func StrictRequestIDs() MachineOption {
 //
 // Result has the rules of State and Event, so it cannot be an error: put a refusal into a field.
 // Callers get a copy that was decoded from its JSON, so it may point into the state.
-//
-// Each write has a checksum of the results of the write before it. If a replay gets other results,
-// the shard still runs, and kith doctor warns for a week. The checksum has 16 bits, and ignores the
-// order of the characters in a result with its own JSON encoding. Repaired journals, and the writes
-// of releases before 0.8.0, have none. The check omits each owner's last write, and journals without
-// results.
 func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply func(state *State, event Event) Result, options ...MachineOption) (*Machine[State, Event, Result], error) {
-	o := machineOptions{journal: journal.Options{Result: reflect.TypeFor[Result]()}}
+	var o machineOptions
 	for _, option := range options {
 		if option != nil {
 			option(&o)
@@ -70,7 +57,7 @@ func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply f
 		return nil, notDone(openOp, "", err)
 	}
 
-	j, err := openJournal(ctx, s, withEncodedResult(apply), o.journal)
+	j, err := openJournal(ctx, s, withEncodedResult(apply), o.keep)
 	if err != nil {
 		return nil, err
 	}
@@ -89,9 +76,9 @@ func withEncodedResult[State, Event, Result any](apply func(*State, Event) Resul
 	}
 }
 
-// Do records an event, applies it, and returns the result. It blocks and fails as [Journal.Append]
-// does. With a [RequestID] that the machine still has, it changes nothing and returns the first
-// result. If the result cannot be encoded or decoded, the outcome of the error is done.
+// Do applies an event, stores its effect, and returns the result. It blocks and fails as
+// [Journal.Append] does. With a [RequestID] that the machine still has, it changes nothing and returns
+// the first result. If the result cannot be encoded or decoded, the error's outcome is done.
 func (m *Machine[State, Event, Result]) Do(ctx context.Context, event Event, options ...DoOption) (result Result, _ error) {
 	id, err := requestID(options)
 	if err != nil {

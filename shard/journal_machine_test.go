@@ -66,7 +66,7 @@ func wantHit(t *testing.T, to shard.Sender, key string, want int, options ...sha
 }
 
 // TestRepeatedRequestGetsTheFirstResult: within one write, and on the next owner from a snapshot and
-// from the events after it.
+// from the records after it.
 func TestRepeatedRequestGetsTheFirstResult(t *testing.T) {
 	withService(t, 2, 1, func(t *testing.T, s *service) {
 		for _, node := range []string{"alpha", "bravo"} {
@@ -206,7 +206,7 @@ func TestMachineRefuses(t *testing.T) {
 	})
 }
 
-// TestJournalAndMachineOpenEachOther: a release that is rolled back keeps the IDs.
+// TestJournalAndMachineOpenEachOther: a release that is rolled back keeps the IDs and results.
 func TestJournalAndMachineOpenEachOther(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		held := s.hold("alpha")
@@ -223,9 +223,7 @@ func TestJournalAndMachineOpenEachOther(t *testing.T) {
 		}
 
 		m := s.hold("alpha").openTally()
-		if _, err := m.Do(t.Context(), hit{}, shard.RequestID("a")); err == nil || kith.OutcomeOf(err) != kith.Done {
-			t.Errorf("a request whose result is gone: %v", err)
-		}
+		wantResult(t, m, "a", 1)
 		wantResult(t, m, "b", 72)
 	})
 }

@@ -79,18 +79,20 @@ func TestKeysThatChangeUnderTheOwner(t *testing.T) {
 				if next.importFile(f) == nil {
 					t.Error("the export of a damaged journal is imported as it is")
 				}
-				f.Damage, f.Events = "", f.Events[:2]
+				f.Damage = ""
 				if err := next.importFile(f); err != nil {
 					t.Fatal(err)
 				}
-				wantNotes(t, next.open(), want...)
+				if got := notesOf(next.open()); len(got) < len(want) || !slices.Equal(got[:len(want)], want) { // "last" may follow
+					t.Errorf("got %.4q", got)
+				}
 			})
 		})
 	}
 }
 
-// TestEventAtWhichTheFunctionHangs: a live owner takes it back. If it stays, loading fails until it
-// is removed.
+// TestEventAtWhichTheFunctionHangs: an owner refuses it. If an earlier release has stored it, loading
+// fails until it is removed.
 func TestEventAtWhichTheFunctionHangs(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		var hanging atomic.Int32
@@ -112,7 +114,7 @@ func TestEventAtWhichTheFunctionHangs(t *testing.T) {
 		wantNotes(t, j, "a", "b")
 		first.crash()
 
-		s.commit(kv.OpSet(firstJournal+"0000000000/events/0000000001", []byte(`"hang"`)))
+		s.storeEvents(`"a"`, `"hang"`, `"b"`)
 		second := s.hold("alpha")
 		for range 3 {
 			_, err = shard.OpenJournal(t.Context(), second, apply)
@@ -136,9 +138,7 @@ func TestEventAtWhichTheFunctionHangs(t *testing.T) {
 
 func TestSlowReplayIsNotAHang(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
-		first := s.hold("alpha")
-		appendNotes(t, first.open(), "a", "b")
-		first.crash()
+		s.storeEvents(`"a"`, `"b"`)
 
 		if _, err := shard.OpenJournal(t.Context(), s.hold("alpha"), func(*notes, string) { time.Sleep(55 * time.Second) }); err != nil {
 			t.Error(err)
@@ -149,9 +149,7 @@ func TestSlowReplayIsNotAHang(t *testing.T) {
 // TestFunctionThatIsOnlySlowGetsMoreTime: journals that release 0.5.0 has stored can have such events.
 func TestFunctionThatIsOnlySlowGetsMoreTime(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
-		first := s.hold("alpha")
-		appendNotes(t, first.open(), "a")
-		first.crash()
+		s.storeEvents(`"a"`)
 
 		next, slow := s.hold("alpha"), func(n *notes, note string) { time.Sleep(90 * time.Second); n.add(note) }
 		_, err := shard.OpenJournal(t.Context(), next, slow)
@@ -179,7 +177,7 @@ func TestInterruptedImport(t *testing.T) {
 		held.crash()
 
 		f := s.export()
-		f.Events = f.Events[:len(f.Events)-2]
+		f.Snapshot.Value, f.Results = []byte(`{"":92}`), f.Results[:92]
 		for allowed := 0; ; allowed++ {
 			held = s.hold("alpha")
 			held.intercept = failAfter(allowed)

@@ -42,21 +42,40 @@ func TestResultsAreDroppedBeforeTheirIDs(t *testing.T) {
 	})
 }
 
-func TestRequestIDWithAnotherKey(t *testing.T) {
+// TestRequestIsItsKeyAndItsID: also on the next owner, and after a reshard.
+func TestRequestIsItsKeyAndItsID(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
-		set, id := s.set("alpha"), shard.RequestID("1")
-		stop := s.run("alpha", serveTally(shard.StrictRequestIDs()))
-		wantHit(t, set, "a", 1)
-		wantHit(t, set, "a", 2, id)
-		wantHit(t, set, "a", 2, id)
-		_, err := shard.Do[int](t.Context(), set, "b", hit{"b"}, id)
-		wantNotDone(t, err, shard.ErrInvalid, "another key")
-		stop()
-		s.wantWarnings()
+		id := shard.RequestID("1")
+		sendBoth := func() {
+			var wg sync.WaitGroup
+			for key, want := range map[string]int{"a": 2, "b": 1} {
+				for range 3 {
+					wg.Go(func() {
+						if got, err := shard.Do[int](t.Context(), s.set("alpha"), key, hit{key}, id); got != want {
+							t.Errorf("key %q: got %d and %v, want %d", key, got, err, want)
+						}
+					})
+				}
+			}
+			wg.Wait()
+		}
 
+		for round := range 2 {
+			held := s.hold("alpha")
+			m := held.openTally()
+			if m.Serve(nil); round == 0 {
+				wantHit(t, s.set("alpha"), "a", 1)
+				wantHit(t, s.set("alpha"), "a", 2, id)
+			}
+			sendBoth()
+			wantResult(t, m, "1", 2) // without a key
+			held.crash()
+		}
+
+		s.reshardWith(2, (*tally).split)
 		s.run("alpha", serveTally())
-		wantHit(t, set, "b", 2, id)
-		s.wantWarnings(`the request ID "1" came with two keys`)
+		sendBoth()
+		wantHit(t, s.set("alpha"), "b", 2)
 	})
 }
 

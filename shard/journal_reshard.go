@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
+	"slices"
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/outcome"
@@ -17,8 +17,16 @@ type Journals interface {
 	JournalAdmin() journal.Admin
 }
 
-// Reshard converts the stored journals of a set to the count that set has. It loads each old state
-// with apply, and passes it to split, which must copy each part of it to the new state of its key:
+// ReshardOption is an option of [Reshard].
+type ReshardOption struct{ losses []string }
+
+// AllowLoss lets [Reshard] succeed although split seems to lose these parts of the state. Its error
+// prints their names. A name is a path like "state.Carts" or "state.Users[].Sessions", and allows fewer
+// entries there, or none. "keys" allows split to use other keys than the callers have.
+func AllowLoss(names ...string) ReshardOption { return ReshardOption{slices.Clone(names)} }
+
+// Reshard converts the stored journals of a set to the count that set has. It loads each old state as
+// [OpenMachine] does, and passes it to split, which must copy each part to the new state of its key:
 //
 //	func(from *Seats, to func(key string) *Seats) {
 //		for seat, customer := range *from {
@@ -35,21 +43,19 @@ type Journals interface {
 // for each other, so every replica can call it before [Set.Run]. Workers that start during the
 // conversion fail with [ErrCount].
 //
-// The old journals stay as the set's former copy, for [UndoReshard], until [DiscardFormerJournals],
-// the next conversion, or a write that needs their room in the quota. If split seems to have lost
-// data or to have used the wrong keys, Reshard still succeeds, and kith doctor reports that.
-// Later conversions then leave the copy as it is if the set has had no event since, or if they return
-// to the old count while the report stands. A conversion that fails leaves it too, unless the new
-// journals needed its room.
+// Reshard fails and changes nothing if split leaves a field empty in all new shards, drops entries of a
+// map or a slice, or uses other keys than the callers; see [AllowLoss]. It does not compare values.
 //
-// If the quota is tight, Reshard writes the copy last, if it fits, so an interruption can leave the set
-// without one. A report that does not fit appears only in the log. A write deletes no copy that an
-// unfinished UndoReshard needs.
+// The old journals stay as the set's former copy, for [UndoReshard], until [DiscardFormerJournals],
+// the next conversion, or a write that needs their room in the quota. After a conversion with an
+// allowed loss, later ones keep that copy until the set has had an event. A conversion that fails keeps
+// it too, unless the new journals needed its room. If the quota is tight, Reshard writes the copy last,
+// so an interruption can leave the set without one.
 //
 // Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
 // old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also if
-// those workers stay or split panics; [ErrUnreadable]; and the errors of writing keys.
-func Reshard[State, Event, Result any](ctx context.Context, set Journals, apply func(state *State, event Event) Result, split func(from *State, to func(key string) *State)) error {
+// those workers stay, or split panics or loses data; [ErrUnreadable]; and the errors of writing keys.
+func Reshard[State, Event, Result any](ctx context.Context, set Journals, apply func(state *State, event Event) Result, split func(from *State, to func(key string) *State), options ...ReshardOption) error {
 	const op = "reshard"
 	if set == nil || apply == nil || split == nil {
 		return notDone(op, "", fmt.Errorf("%w: the set or a function is nil", ErrInvalid))
@@ -59,7 +65,12 @@ func Reshard[State, Event, Result any](ctx context.Context, set Journals, apply 
 	if err := cmp.Or(checkName(admin.Set), checkCount(admin.Count)); err != nil {
 		return notDone(op, admin.Set, err)
 	}
-	return outcome.With(op, admin.Set, journal.Reshard(ctx, admin, withEncodedResult(apply), reflect.TypeFor[Result](), split), outcome.Unknown)
+
+	var allowed []string
+	for _, option := range options {
+		allowed = append(allowed, option.losses...)
+	}
+	return outcome.With(op, admin.Set, journal.Reshard(ctx, admin, withEncodedResult(apply), split, allowed), outcome.Unknown)
 }
 
 // Errors of [UndoReshard].
@@ -90,8 +101,8 @@ func UndoReshard(ctx context.Context, set Journals, force bool) (count int, _ er
 	return count, notDone(op, admin.Set, err)
 }
 
-// DiscardFormerJournals deletes the former copy that [Reshard] has kept, if there is one, and its
-// report. The set may have workers. It blocks and fails as kv.Store.DeletePrefix does, and fails
+// DiscardFormerJournals deletes the former copy that [Reshard] has kept, if there is one.
+// The set may have workers. It blocks and fails as kv.Store.DeletePrefix does, and fails
 // with [ErrInvalid] while an interrupted [UndoReshard] has left the set no other journals.
 func DiscardFormerJournals(ctx context.Context, set Journals) error {
 	admin, err := adminOf(set)

@@ -213,10 +213,7 @@ func TestReshardKeepsRequestsWithoutAKey(t *testing.T) {
 		wantResult(t, m, "b", 2)
 		held.release()
 
-		s.count = 3
-		if err := reshard(t, s.set("alpha")); err != nil {
-			t.Fatal(err)
-		}
+		s.reshardWith(3, (*tally).split)
 		s.run("alpha", serveTally())
 		for i := range s.count {
 			wantHit(t, s.set("alpha").At(i), "new", 2, shard.RequestID("b"))
@@ -240,5 +237,39 @@ func TestReshardAfterAFullStop(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.visitKeys(2)
+	})
+}
+
+// TestAllowedLossHidesNoOther: split drops a struct and some users on purpose, and forgets a field.
+func TestAllowedLossHidesNoOther(t *testing.T) {
+	type user struct{ Visits, Points int }
+	type shop struct {
+		Users map[string]user
+		Old   struct{ A, B int }
+	}
+	visit := func(s *shop, name string) int {
+		if s.Users == nil {
+			s.Users = map[string]user{}
+		}
+		s.Users[name], s.Old.A, s.Old.B = user{1, 1}, 1, 1
+		return 0
+	}
+	split := func(from *shop, to func(string) *shop) {
+		to("ann").Users = map[string]user{"ann": {Visits: from.Users["ann"].Visits}}
+	}
+
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		held := s.hold("alpha")
+		m := mustOpen(held, visit)
+		mustDo(t, m, "ann")
+		mustDo(t, m, "bob")
+		held.release()
+
+		next, intended := s.Node("alpha").Shards(setName, 2), shard.AllowLoss("state.Old", "state.Users")
+		err := shard.Reshard(t.Context(), next, visit, split, intended)
+		wantNotDone(t, err, shard.ErrInvalid, `shard.AllowLoss("state.Users[].Points")`)
+		if err := shard.Reshard(t.Context(), next, visit, split, intended, shard.AllowLoss("state.Users[].Points")); err != nil {
+			t.Error(err)
+		}
 	})
 }

@@ -2,9 +2,7 @@ package shard_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -42,7 +40,6 @@ func TestJournalFollowsItsShard(t *testing.T) {
 		if took := time.Since(began); took != 0 {
 			t.Errorf("loading took %v", took)
 		}
-		third.crash() // a drain would write
 	})
 }
 
@@ -88,7 +85,7 @@ func TestFormerOwnerCannotAppend(t *testing.T) {
 		if _, err := deliver(); err != nil {
 			t.Fatal(err)
 		}
-		second.crash() // a snapshot would hide the late write
+		second.crash()
 
 		wantNotes(t, s.hold("alpha").open(), "a", "b")
 	})
@@ -137,7 +134,6 @@ func TestAppendWhoseContextEnds(t *testing.T) {
 			t.Errorf("got %v, want an unknown outcome", err)
 		}
 		wantNotDone(t, j.Append(within(t, time.Second), "waits"), context.DeadlineExceeded, "")
-		wantNotes(t, j)
 
 		appendNotes(t, j, "next")
 		wantNotes(t, j, "sent", "next")
@@ -166,7 +162,7 @@ func TestJournalSizeFollowsTheState(t *testing.T) {
 
 		applied = 0
 		open(s.hold("alpha")).Read(func(sum *int) {
-			if keys, _ := s.journalKeys(); *sum != 2000 || applied > 64 || len(keys) > 66 {
+			if keys, _ := s.journalKeys(); *sum != 2000 || applied > 0 || len(keys) > 66 {
 				t.Errorf("the sum is %d, from %d events in %d keys", *sum, applied, len(keys))
 			}
 		})
@@ -203,22 +199,28 @@ func TestEventsThatAreRefused(t *testing.T) {
 		j := s.hold("alpha").open()
 		wantNotDone(t, j.Append(t.Context(), "\xff"), shard.ErrInvalid, "UTF-8")
 		wantNotDone(t, j.Append(t.Context(), strings.Repeat("x", shard.MaxEvent)), kv.ErrTooLarge, "the limit is 1000000")
-
-		// Events that fit alone, but not together, and one that does not fit.
-		s.setJournalLimits(kith.Limits{ValueBytes: 1024})
-		var wg sync.WaitGroup
-		for _, size := range []int{600, 600, 2000, 600, 600} {
-			wg.Go(func() {
-				err := j.Append(t.Context(), strings.Repeat("x", size))
-				if tooLarge := errors.Is(err, kv.ErrTooLarge); tooLarge != (size == 2000) || err != nil && !tooLarge {
-					t.Errorf("%d bytes: %v", size, err)
-				}
-			})
-		}
-		wg.Wait()
-
-		wantNotes(t, j, slices.Repeat([]string{strings.Repeat("x", 600)}, 4)...)
 	})
+}
+
+// TestChangeLargerThanAValue: it is stored as a snapshot.
+func TestChangeLargerThanAValue(t *testing.T) {
+	for limit, size := range map[uint64]int{1024: 2000, 4 << 20: 2 << 20} {
+		withService(t, 1, 1, func(t *testing.T, s *service) {
+			s.setJournalLimits(kith.Limits{ValueBytes: limit})
+			grow := func(text *string, n int) int { *text += strings.Repeat("x", n); return len(*text) }
+
+			first := s.hold("alpha")
+			m := mustOpen(first, grow)
+			for _, n := range []int{1, size, 1} {
+				mustDo(t, m, n)
+			}
+			first.crash()
+
+			if got := mustDo(t, mustOpen(s.hold("alpha"), grow), 0); got != size+2 {
+				t.Errorf("the state has %d bytes, want %d", got, size+2)
+			}
+		})
+	}
 }
 
 func TestEventAtWhichTheFunctionPanics(t *testing.T) {
@@ -241,33 +243,6 @@ func TestEventAtWhichTheFunctionPanics(t *testing.T) {
 
 		first.crash()
 		wantNotes(t, s.hold("bravo").open(), "a", "b", "c", "d")
-	})
-}
-
-// TestStateThatCannotBeEncoded: the events stay, and a snapshot follows when it is possible.
-func TestStateThatCannotBeEncoded(t *testing.T) {
-	withService(t, 1, 1, func(t *testing.T, s *service) {
-		j, err := shard.OpenJournal(t.Context(), s.hold("alpha"), func(root *float64, n float64) { *root = math.Sqrt(n) })
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		for _, step := range []struct{ event, keys int }{{-1, 1 + 100}, {4, 2 + 200 - 128 - 64}} {
-			for range 100 {
-				if err := j.Append(t.Context(), float64(step.event)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if keys, _ := s.journalKeys(); len(keys) != step.keys {
-				t.Errorf("%+v: %d keys", step, len(keys))
-			}
-
-			warnings := strings.Join(s.Node("alpha").Checkup(t.Context()).Warnings, "\n")
-			const want = `1 journal of "tenants" cannot be compacted; the snapshot of shard 0 has failed: json: unsupported value: NaN`
-			if strings.Contains(warnings, want) != (step.event < 0) {
-				t.Errorf("%+v: warnings: %q", step, warnings)
-			}
-		}
 	})
 }
 
@@ -295,7 +270,7 @@ func TestOpenJournalRefuses(t *testing.T) {
 	})
 }
 
-// TestRollBackLosesNothing: an old release refuses what it does not understand, in events and in
+// TestRollBackLosesNothing: an old release refuses what it does not understand, in patches and in
 // snapshots, and leaves it for a new one.
 func TestRollBackLosesNothing(t *testing.T) {
 	type oldAccount struct{ Paid int }
@@ -311,8 +286,8 @@ func TestRollBackLosesNothing(t *testing.T) {
 		refusal string
 	}{
 		{account{Paid: 1}, 70, ""},
-		{account{Refunded: 1}, 1, `event on line 1: json: unknown field "Refunded"`},
-		{account{Refunded: 1}, 70, `decode the snapshot: json: unknown field "Refunded"`},
+		{account{Refunded: 1}, 1, `decode the state: json: unknown field "Refunded"`},
+		{account{Refunded: 1}, 64, `decode the state: json: unknown field "Refunded"`},
 	} {
 		withService(t, 1, 1, func(t *testing.T, s *service) {
 			first := s.hold("alpha")
@@ -349,9 +324,7 @@ func TestRollBackLosesNothing(t *testing.T) {
 
 func TestRepairOfAStoredEvent(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
-		first := s.hold("alpha")
-		appendNotes(t, first.open(), "a", "b", "c")
-		first.crash()
+		s.storeEvents(`"a"`, `"b"`, `"c"`)
 
 		const key = "kith/journals/tenants/1/0/0000000000/events/0000000001"
 		set := func(value string) {

@@ -315,32 +315,20 @@ func TestQuarantineWithOneShardPerWorker(t *testing.T) {
 	})
 }
 
+// TestPoisonedJournalIsQuarantined: an earlier release has stored the event.
 func TestPoisonedJournalIsQuarantined(t *testing.T) {
 	long.Test(t)
-	type unsaved struct {
-		Used bool `json:"-"` // so the events stay in the journal
-	}
-
 	for _, effect := range []string{"kills", "hangs"} {
 		t.Run(effect, func(t *testing.T) {
 			withService(t, 2, 4, func(t *testing.T, s *service) {
 				witness := s.AddObserver("witness")
 				program := func(poison func()) function {
 					return func(ctx context.Context, owned *shard.Shard) error {
-						j, err := shard.OpenJournal(ctx, owned, func(state *unsaved, index int) {
-							if state.Used = true; index == 1 {
-								poison()
-							}
-						})
-						if err != nil {
-							return err
-						}
-						return j.Append(ctx, owned.Index())
+						_, err := shard.OpenJournal(ctx, owned, func(*int, int) { poison() })
+						return err
 					}
 				}
-				if err := s.set("alpha").Run(within(t, time.Second), program(func() {})); err != nil {
-					t.Fatal(err)
-				}
+				s.storeEventsIn("kith/journals/tenants/4/1/", "1")
 
 				_, stop := s.runMortal(kithtest.Names(2), func(die func()) function {
 					if effect == "hangs" {

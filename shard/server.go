@@ -36,11 +36,11 @@ type server struct {
 	// Workers with another count have lost their sessions by then.
 	table atomic.Pointer[table]
 
-	hangs   journal.Hangs
-	budget  journal.Budget
-	batcher batcher
-	loads   nodeLoads
-	meter   *usage.Meter
+	hangs    journal.Hangs
+	reporter journal.Reporter
+	batcher  batcher
+	loads    nodeLoads
+	meter    *usage.Meter
 }
 
 // table has the shards that run on this node, by index.

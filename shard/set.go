@@ -37,7 +37,6 @@ type Set struct {
 	maxLoads       int           // 0: the default
 	maxShards      int           // 0: any number
 	minWorkers     int
-	rehearsals     journal.Rehearsals
 	handlerOptions []transport.HandleOption
 }
 

@@ -67,7 +67,7 @@ func (r *trial) runJournals(count int) (stop func()) {
 	}
 
 	ctx, cancel := context.WithCancel(r.ctx)
-	set := r.node.Shards("journals", count, shard.NoRehearsals()) // or kithtest records samples
+	set := r.node.Shards("journals", count)
 	r.background.Go(func() { r.check(set.Run(ctx, serve)) })
 	r.await(&loaded, count)
 

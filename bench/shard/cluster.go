@@ -44,11 +44,16 @@ type cluster struct {
 // startCluster starts the processes of a system. They do not take shards yet. The caller must
 // close the cluster, also after an error.
 func (b *bench) startCluster(system string, shards int) (*cluster, error) {
+	return b.startWorkers(system, shards, workers)
+}
+
+// startWorkers is startCluster for size workers. Only kith can have another size than workers.
+func (b *bench) startWorkers(system string, shards, size int) (*cluster, error) {
 	c := &cluster{system: system, profile: b.Profile, supervisor: b.supervisor, owners: &ownership{claims: make([]workerSet, shards)}}
 	if system == harness.Baseline {
 		c.system, c.program, c.profile = "kith", b.against, ""
 	}
-	if err := c.prepare(b.dir); err != nil {
+	if err := c.prepare(b.dir, size); err != nil {
 		return c, err
 	}
 
@@ -66,8 +71,7 @@ func (b *bench) startCluster(system string, shards int) (*cluster, error) {
 }
 
 // prepare chooses the ports of the members, and creates their directories and journals.
-func (c *cluster) prepare(parent string) error {
-	size := workers
+func (c *cluster) prepare(parent string, size int) error {
 	if c.system == "etcd" {
 		size += harness.ClusterSize
 	}

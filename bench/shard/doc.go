@@ -7,6 +7,7 @@
 //	go run ./shard -only restart    (only the rolling restart)
 //	go run ./shard -only appends    (only the rates of journals)
 //	go run ./shard -only 'state|appends|release'
+//	go run ./shard -systems kith -only 'CPU per event|reads beside'
 //	go run ./shard -quick           (a minute; a smoke test without meaningful results)
 //
 // # Systems
@@ -44,7 +45,7 @@
 // # State
 //
 // In "takeover with state" each shard has 80 items, 10 KiB of JSON, and is served when they are
-// decoded. kith's workers open a journal with a snapshot and 32 events. Those of etcd read one key
+// decoded. kith's workers open a journal with a snapshot and 32 records. Those of etcd read one key
 // after they have taken the mutex. The figure is the time from a kill until all shards are served
 // again; then the benchmark checks that they have their items.
 //
@@ -57,6 +58,11 @@
 // event; the rival "plain" is "appends". The worker is not the Raft leader. With -against, the only
 // rival is "baseline": the same appends in a cluster of another build of this benchmark. Both clusters
 // take turns.
+//
+// "CPU per event" is the user and system time of three nodes, for states from 1 KB to 5 MB. 1 or 64
+// callers replace random items of one shard, in a map or in a slice beside a counter. In "reads beside
+// writes", 8 callers use shard.Read while one caller writes. These figures need -only, and also compare
+// with -against.
 //
 // # A bad release
 //

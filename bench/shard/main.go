@@ -32,7 +32,7 @@ func parse(args []string) (*bench, error) {
 	flags := flag.NewFlagSet("shard", flag.ContinueOnError)
 	flags.IntVar(&b.shards, "shards", 1024, "number of shards")
 	flags.IntVar(&b.rate, "rate", 200, "calls per second of each worker")
-	flags.StringVar(&b.against, "against", "", "compare appends with another build of this benchmark, at this `path`")
+	flags.StringVar(&b.against, "against", "", "compare journals with another build of this benchmark, at this `path`")
 
 	defaults := harness.Defaults{
 		Systems:    []string{"kith", "etcd", "ring"},
@@ -116,6 +116,9 @@ func (b *bench) measureSystem(name string) error {
 		return err
 	}
 	if err := b.badRelease(sys); err != nil || !sys.IsKith() {
+		return err
+	}
+	if err := b.eventCosts(sys); err != nil {
 		return err
 	}
 	if err := b.calls(sys); err != nil {

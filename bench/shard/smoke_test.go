@@ -22,6 +22,7 @@ func TestSmoke(t *testing.T) {
 		`appends on many shards c=64: kith \d+/s puts \d+/s ratio \S+`,
 		`appends on many shards c=64: kith \d+/s same-keys \d+/s ratio \S+`,
 		`appends with results and request IDs c=64: kith \d+/s plain \d+/s ratio \S+`,
+		`CPU per event, struct of 10 KB c=64: kith \S+ µs`,
 		`bad release, failed calls after 10 s: kith \d+ etcd \d+ ratio \S+`,
 		`calls by key c=64: kith \d+/s request \d+/s ratio \S+`,
 		`memory of a worker, growth: kith \S+`,

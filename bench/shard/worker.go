@@ -61,6 +61,7 @@ var registry = harness.Registry[*worker]{
 		"fill":        func() harness.Job[*worker] { return new(fillJob) },
 		"complete":    func() harness.Job[*worker] { return new(completeJob) },
 		"append":      func() harness.Job[*worker] { return new(appendJob) },
+		"cost":        func() harness.Job[*worker] { return new(costJob) },
 		"memory":      func() harness.Job[*worker] { return new(memoryJob) },
 	},
 }

@@ -15,17 +15,16 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
-// maxShownValue is how many characters of a snapshot or an event are shown.
+// maxShownValue is how many characters of a state or an event are shown.
 const maxShownValue = 400
 
 func (a *app) shardsJournalCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "journal",
 		Short: "show and repair the journals of shards",
-		Long: `A journal is the state of a shard: a snapshot and the events since. To repair one that
-no worker can load, drop the bad event. Or export it, correct the file, and import that.`,
+		Long: `A journal is the state of a shard. To repair one that no worker can load, export it,
+correct the file, and import that.`,
 		Example: `  kith shards journal show seats 7
-  kith shards journal drop seats 7 12
   kith shards journal export seats 7 > seats-7.json
   kith shards journal import seats 7 seats-7.json`,
 		Args: cobra.NoArgs,
@@ -34,9 +33,9 @@ no worker can load, drop the bad event. Or export it, correct the file, and impo
 
 	show := &cobra.Command{
 		Use:   "show NAME INDEX",
-		Short: "print the snapshot and the events of a shard",
-		Long: `Prints the snapshot and the numbered events, and shortens long ones. The set needs no
-workers. The exit code is 8 if the shard has no journal.`,
+		Short: "print the state of a shard",
+		Long: `Prints the state, and any stored events that the next owner has yet to apply. It shortens
+long values. The set needs no workers. The exit code is 8 if the shard has no journal.`,
 		Example: `  kith shards journal show seats 7`,
 	}
 	export := &cobra.Command{
@@ -51,7 +50,6 @@ it prints what is left. The exit code is 8 if the shard has no journal.`,
 		a.readsJournal(show, func(f journal.File) error { return a.print(f, func() { a.printJournal(f) }) }),
 		a.readsJournal(export, func(f journal.File) error { return a.printJSON(f, "  ") }),
 		a.journalImportCommand(),
-		a.journalDropCommand(),
 		a.journalRestoreCommand(),
 		a.journalDiscardCommand(),
 	)
@@ -109,8 +107,8 @@ func (a *app) printJournal(f journal.File) {
 		return cmp.Or(string(v.Value), "none")
 	}
 
-	a.say("%s: shard %d of %d, %s after the snapshot", f.Set, f.Index, f.Count, phrase.Count(len(f.Events), "event"))
-	a.say("snapshot: %s", shown(f.Snapshot))
+	a.say("%s: shard %d of %d, %s", f.Set, f.Index, f.Count, phrase.Count(len(f.Results), "stored result"))
+	a.say("state: %s", shown(f.Snapshot))
 	if len(f.Events) > 0 {
 		t := newTable("EVENT", "REQUEST", "VALUE")
 		for i, e := range f.Events {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,57 +18,6 @@ import (
 
 // defaultImportWait outlasts the session of a worker that has died.
 const defaultImportWait = 10 * time.Second
-
-func importWaitFlag(cmd *cobra.Command) *time.Duration {
-	wait := defaultImportWait
-	timeFlag(cmd.Flags(), &wait, "wait", "wait at most this `time` until the shard has no owner (default "+wait.String()+")")
-	return &wait
-}
-
-func (a *app) journalDropCommand() *cobra.Command {
-	var index, number int
-	cmd := &cobra.Command{
-		Use:   "drop NAME INDEX EVENT",
-		Short: "remove one event from the journal of a shard that has no owner",
-		Long: `Removes the event with the number that "show" gives it, and prints it. The other events
-stay as they are, and later ones get lower numbers. The shard must have no owner: it is
-quarantined, or the workers are stopped. The exit code is 8 if there is no such event.`,
-		Example: `  kith shards journal drop seats 7 12
-  kith shards retry seats`,
-		Args: cobra.MatchAll(journalArgs(3, &index), func(_ *cobra.Command, args []string) (err error) {
-			if number, err = strconv.Atoi(args[2]); err != nil || number < 1 {
-				return fmt.Errorf("%q is not the number of an event; `kith shards journal show` numbers them from 1", args[2])
-			}
-			return nil
-		}),
-	}
-	wait := importWaitFlag(cmd)
-
-	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
-		f, err := exportJournal(ctx, c, args[0], index)
-		switch {
-		case err != nil:
-			return err
-		case f.Damage != "":
-			return fmt.Errorf("%s: export the journal, correct the file, and import that", f.Damage)
-		case number > len(f.Events):
-			return &exitError{exitAbsent, fmt.Errorf("shard %d of %q has %s after its snapshot", index, f.Set, phrase.Count(len(f.Events), "event"))}
-		}
-
-		dropped := f.Events[number-1]
-		f.Events = slices.Delete(f.Events, number-1, number)
-		err = importJournal(ctx, c, f, *wait, false)
-		if errors.Is(err, journal.ErrOutdated) {
-			return errors.New("the journal has changed meanwhile, so nothing was dropped: look at it again")
-		}
-		if err != nil {
-			return err
-		}
-		return a.print(dropped, func() {
-			a.say("dropped event %d of shard %d of %q: %s%s", number, index, f.Set, string(dropped.Value), dropped.Damaged)
-		})
-	})
-}
 
 // importResult is the output of kith shards journal import.
 type importResult struct {
@@ -97,7 +44,8 @@ Only a worker can check that the values fit the program's types, so keep the exp
 	force := cmd.Flags().Bool("force", false, "also if the journal has changed since the export; those changes are lost")
 	rounded := cmd.Flags().Bool("allow-rounded", false, "also if the file has stored numbers in a rounded form")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only say what the file changes")
-	wait := importWaitFlag(cmd)
+	wait := defaultImportWait
+	timeFlag(cmd.Flags(), &wait, "wait", "wait at most this `time` until the shard has no owner (default "+wait.String()+")")
 
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		f, text, err := a.readJournalFile(args[2])
@@ -113,14 +61,14 @@ Only a worker can check that the values fit the program's types, so keep the exp
 			return err
 		}
 		if err := f.CheckNumbers(text, stored); err != nil && !*rounded {
-			const remedy = "jq and other tools round large numbers; use a text editor or `kith shards journal drop`, or accept it with --allow-rounded"
+			const remedy = "jq and other tools round large numbers; use a text editor, or accept it with --allow-rounded"
 			return fmt.Errorf("%s: %w: %s", backupName(args[2]), err, remedy)
 		}
 
 		if *dryRun {
 			err = checkImport(ctx, c, f, *force)
 		} else {
-			err = importJournal(ctx, c, f, *wait, *force)
+			err = importJournal(ctx, c, f, wait, *force)
 		}
 		if errors.Is(err, journal.ErrOutdated) {
 			return fmt.Errorf("%w: export it again, or drop those changes with --force", err)
@@ -134,7 +82,7 @@ Only a worker can check that the values fit the program's types, so keep the exp
 func (a *app) printImport(f journal.File, changes []string, dryRun bool) error {
 	return a.print(importResult{len(f.Events), changes}, func() {
 		if !dryRun {
-			a.say("imported shard %d of %q with %s", f.Index, f.Set, phrase.Count(len(f.Events), "event"))
+			a.say("imported shard %d of %q", f.Index, f.Set)
 		}
 		if len(changes) == 0 {
 			a.say("the file changes no value")
@@ -176,7 +124,7 @@ func (a *app) journalDiscardCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "discard NAME",
 		Short: "delete the journals from before a reshard",
-		Long: `Deletes the former copy that shard.Reshard has kept, and its findings in "kith doctor".
+		Long: `Deletes the former copy that shard.Reshard has kept, and its notice in "kith doctor".
 The current journals stay, and the workers can keep running.`,
 		Example: `  kith shards journal discard seats`,
 		Args:    cobra.ExactArgs(1),

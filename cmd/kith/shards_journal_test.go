@@ -16,16 +16,11 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
-// unsavedSum would lose a field in a snapshot, so its journal keeps the events.
-type unsavedSum struct {
-	Sum    int
-	Events int `json:"-"`
-}
+type total struct{ Sum int }
 
-func (s *unsavedSum) add(n int) int {
-	s.Sum += n
-	s.Events++
-	return s.Sum
+func (t *total) add(n int) int {
+	t.Sum += n
+	return t.Sum
 }
 
 func TestShardsJournal(t *testing.T) {
@@ -38,7 +33,7 @@ func TestShardsJournal(t *testing.T) {
 	defer c.Close()
 
 	own := func(ctx context.Context, s *client.Shard) error {
-		m, err := shard.OpenMachine(ctx, s, (*unsavedSum).add)
+		m, err := shard.OpenMachine(ctx, s, (*total).add)
 		if err != nil {
 			return err
 		}
@@ -60,20 +55,20 @@ func TestShardsJournal(t *testing.T) {
 	stop := work()
 	add("first", "100", "100")
 	add("second", "666", "766")
-	kith("shards", "journal", "show", "sums", "1").want(t, exitOK, "shard 1 of 2, 2 events", "second", "666")
+	kith("shards", "journal", "show", "sums", "1").want(t, exitOK, "shard 1 of 2, 2 stored results", `state: {"Sum":766}`)
 	kith("shards", "journal", "show", "sums", "0").want(t, exitAbsent, "has no journal")
 	kith("shards", "journal", "show", "sums", "key").want(t, exitUsage, "not the index")
 
 	file, text := filepath.Join(dir, "sums.json"), kith("shards", "journal", "export", "sums", "1").want(t, exitOK).out
-	if err := os.WriteFile(file, []byte(strings.Replace(text, `"value": 666`, `"value": 20`, 1)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(strings.Replace(text, `"Sum": 766`, `"Sum": 120`, 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	kith("shards", "journal", "import", "sums", "1", file, "--wait", "0").want(t, exitFailed, "has an owner")
 	stop()
 
 	kith("shards", "journal", "import", "sums", "0", file).want(t, exitFailed, "is the journal of shard 1")
-	kith("shards", "journal", "import", "sums", "1", file, "--dry-run").want(t, exitOK, "changes event 2")
-	kith("shards", "journal", "import", "sums", "1", file).want(t, exitOK, "2 events", "changes event 2")
+	kith("shards", "journal", "import", "sums", "1", file, "--dry-run").want(t, exitOK, "changes the snapshot")
+	kith("shards", "journal", "import", "sums", "1", file).want(t, exitOK, "imported shard 1", "changes the snapshot")
 	kith("shards", "journal", "import", "sums", "1", file).want(t, exitFailed, "--force")
 	kith("shards", "journal", "import", "sums", "1", file, "--dry-run").want(t, exitFailed, "--force")
 	kith("shards", "journal", "import", "sums", "1", file, "--force").want(t, exitOK)
@@ -84,23 +79,20 @@ func TestShardsJournal(t *testing.T) {
 	stop()
 
 	text = kith("shards", "journal", "export", "sums", "1").want(t, exitOK).out
-	if err := os.WriteFile(file, []byte(strings.Replace(text, "9007199254740993", "9007199254740992", 1)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(strings.Replace(text, "9007199254741113", "9007199254741112", 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	kith("shards", "journal", "import", "sums", "1", file, "--force").want(t, exitFailed, "line ", "--allow-rounded")
-	kith("shards", "journal", "import", "sums", "1", file, "--allow-rounded", "--dry-run").want(t, exitOK, "changes event 3")
-	kith("shards", "journal", "drop", "sums", "1", "0").want(t, exitUsage, "from 1")
-	kith("shards", "journal", "drop", "sums", "1", "4").want(t, exitAbsent, "has 3 events")
-	kith("shards", "journal", "drop", "sums", "1", "2").want(t, exitOK, "dropped event 2", ": 20")
+	kith("shards", "journal", "import", "sums", "1", file, "--allow-rounded", "--dry-run").want(t, exitOK, "changes the snapshot")
 
-	if err := shard.Reshard(t.Context(), c.ShardJournals("sums", 3), (*unsavedSum).add, func(*unsavedSum, func(string) *unsavedSum) {}); err != nil {
+	if err := shard.Reshard(t.Context(), c.ShardJournals("sums", 3), (*total).add, func(*total, func(string) *total) {}, shard.AllowLoss("state.Sum")); err != nil {
 		t.Fatal(err)
 	}
-	kith("doctor").want(t, exitUnhealthy, "state.Sum had data", "kith shards journal restore sums")
+	kith("doctor").want(t, exitOK, "kith shards journal restore sums")
 	kith("shards", "journal", "restore", "sums").want(t, exitOK, "for 2 shards")
 	kith("shards", "journal", "restore", "sums").want(t, exitAbsent, "no complete former copy")
 	kith("shards", "journal", "discard", "sums").want(t, exitOK)
 
 	defer work()()
-	add("third", "3", "9007199254741096")
+	add("third", "3", "9007199254741116")
 }

@@ -82,7 +82,6 @@ type event struct {
 	Fired  *timer `json:",omitzero"`
 }
 
-// apply does not read the clock, because later owners run it again.
 func (t *timers) apply(e event) struct{} {
 	switch {
 	case e.Set != nil:

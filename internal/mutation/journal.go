@@ -4,6 +4,6 @@ package mutation
 const (
 	// JournalUnfenced appends to a journal without the fence of its shard.
 	JournalUnfenced Kind = "journal-unfenced"
-	// JournalForgetsRequests loads a journal without the request IDs of its events.
+	// JournalForgetsRequests loads a journal without the request IDs of its records.
 	JournalForgetsRequests Kind = "journal-forgets-requests"
 )

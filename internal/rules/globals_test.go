@@ -17,10 +17,9 @@ var constant = []string{"errors.New", "fmt.Errorf", "regexp.MustCompile", "strin
 // testHooks lists variables that only tests change.
 var testHooks = []string{
 	"peers/dump.go: renameFile", "peers/dump.go: fsync",
-	"internal/mutation/on.go: active",               // in builds with deliberate bugs only
-	"internal/api/journal/recording.go: recordings", // empty unless a cluster of kithtest runs
-	"ratelimit/unknown_proxy.go: proxyMark",         // random, and never changed
-	"httpapi/openapi.go: openAPI",                   // embedded
+	"internal/mutation/on.go: active",       // in builds with deliberate bugs only
+	"ratelimit/unknown_proxy.go: proxyMark", // random, and never changed
+	"httpapi/openapi.go: openAPI",           // embedded
 }
 
 // mutableGlobals returns the package-level variables of file that can hold state: all but error

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/tests/sim"
@@ -26,7 +28,8 @@ const (
 
 // TestRandomFaultsWithRequests checks that each request of shard.Do has exactly one effect and one
 // result, under the faults of TestRandomFaults and while workers stop and start. One worker and one
-// caller are clients. Callers also repeat earlier requests. It takes a quarter of the seeds.
+// caller are clients. Callers also repeat earlier requests. The function draws random numbers, and
+// each worker has another release of it. The test takes a quarter of the seeds.
 func TestRandomFaultsWithRequests(t *testing.T) {
 	forSeeds(t, (*faultsSeeds+3)/4, randomRequestFaults)
 }
@@ -66,11 +69,10 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 		}
 
 		var history requestHistory
-		onNode := func(ctx context.Context, s *shard.Shard) error { return sim.ServeLedger(ctx, s) }
 		for _, name := range names {
-			repeat(workTime, func(ctx context.Context, _ *rand.Rand) {
+			repeat(workTime, func(ctx context.Context, chance *rand.Rand) {
 				if node := sim.RunningNode(c, name); node != nil {
-					_ = node.Shards("ledger", requestShards).Run(ctx, onNode)
+					_ = node.Shards("ledger", requestShards).Run(ctx, serveTickets[*shard.Shard](chance.Uint64(), &history))
 				}
 			})
 			for range 3 {
@@ -81,7 +83,9 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 				})
 			}
 		}
-		repeat(workTime, func(ctx context.Context, _ *rand.Rand) { _ = sim.RunClientLedger(ctx, api, requestShards) })
+		repeat(workTime, func(ctx context.Context, chance *rand.Rand) {
+			_ = api.RunShards(ctx, "ledger", requestShards, serveTickets[*client.Shard](chance.Uint64(), &history), client.ShardOptions{Machines: true})
+		})
 		repeat(callTime, func(ctx context.Context, chance *rand.Rand) { history.call(ctx, api.ShardCaller("ledger"), chance) })
 
 		for round, answers := 0, int64(0); answers < minAnswers || history.retries.Load() == 0; round++ {
@@ -104,20 +108,66 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 		ctx, stop := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer stop()
 		set := c.Nodes()[0].Shards("ledger", requestShards)
-		wg.Go(func() { _ = set.Run(ctx, onNode) })
+		wg.Go(func() { _ = set.Run(ctx, serveTickets[*shard.Shard](0, &history)) })
 
-		var final [requestShards]sim.Ledger
+		var final [requestShards][]ticket
 		for i := range final {
 			c.Await("the final state", func() bool {
 				var err error
-				final[i], err = transport.TypedCall[sim.Ledger](ctx, set.At(i).Call, "", 0)
+				final[i], err = transport.TypedCall[[]ticket](ctx, set.At(i).Call, "", 0)
 				return err == nil
 			})
 		}
 		history.check(t, final)
-		c.CheckJournals() // no fault makes a sound function look unsound
 	})
 }
+
+// ticket is an entry in the state of a shard, and the result of the event that has added it.
+type ticket struct {
+	ID, Position int
+	Code         uint64
+}
+
+// serveTickets returns the function of a release. Each release draws other codes, of another length.
+// Its owners show their states to history, and a quarter of the releases store only snapshots.
+func serveTickets[S interface {
+	shard.Owned
+	Draining() <-chan struct{}
+}](release uint64, history *requestHistory) func(context.Context, S) error {
+	return func(ctx context.Context, s S) error {
+		host := s.JournalHost()
+		if host.MinRecords = 8; release%4 == 0 {
+			host.AllowsPatches = func() bool { return false }
+		}
+
+		codes := rand.New(rand.NewPCG(release, uint64(host.Index)))
+		m, err := shard.OpenMachine(ctx, ownedHost(host), func(all *[]ticket, id int) ticket {
+			*all = append(*all, ticket{id, len(*all), codes.Uint64() >> (release % 50)})
+			return (*all)[len(*all)-1]
+		})
+		if err != nil {
+			return err
+		}
+
+		read := func(context.Context, int) (all []ticket, _ error) {
+			m.Read(func(state *[]ticket) { all = slices.Clone(*state) })
+			history.see(host.Index, all)
+			return all, nil
+		}
+		_, _ = read(ctx, 0)
+		if err := m.Serve(transport.TypedHandler(read)); err != nil {
+			return err
+		}
+
+		<-s.Draining()
+		_, _ = read(ctx, 0) // also of an owner that has lost its shard during a write
+		return nil
+	}
+}
+
+type ownedHost journal.Host
+
+func (h ownedHost) JournalHost() journal.Host { return journal.Host(h) }
 
 // requestHistory records calls of shard.Do. The zero value is ready.
 type requestHistory struct {
@@ -127,11 +177,20 @@ type requestHistory struct {
 	mu       sync.Mutex // guards the fields below
 	requests int
 	calls    []requestCall
+	views    [requestShards][][]ticket // the states that owners have read
+}
+
+func (h *requestHistory) see(index int, state []ticket) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.views[index] = append(h.views[index], state)
 }
 
 type requestCall struct {
-	id, position int
-	err          error
+	id     int
+	result ticket
+	err    error
 }
 
 // call makes a new request or, one time in four, repeats a recent one, which may still run.
@@ -145,7 +204,7 @@ func (h *requestHistory) call(ctx context.Context, to shard.Sender, chance *rand
 		call.id = max(call.id-chance.IntN(30), 1)
 	}
 	key := fmt.Sprint(call.id)
-	call.position, call.err = shard.Do[int](ctx, countedSender{to, h}, key, call.id, shard.RequestID(key))
+	call.result, call.err = shard.Do[ticket](ctx, countedSender{to, h}, key, call.id, shard.RequestID(key))
 	if call.err == nil {
 		h.answers.Add(1)
 	}
@@ -167,24 +226,35 @@ func (s countedSender) Send(ctx context.Context, r shard.Request) (transport.Mes
 	return s.Sender.Send(ctx, r)
 }
 
-func (h *requestHistory) check(t *testing.T, final [requestShards]sim.Ledger) {
+func (h *requestHistory) check(t *testing.T, final [requestShards][]ticket) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	for index, views := range h.views {
+		for _, view := range views {
+			if len(view) > len(final[index]) || !slices.Equal(view, final[index][:len(view)]) {
+				t.Errorf("an owner of shard %d has read %v, but the end is %v", index, view, final[index])
+			}
+		}
+	}
+
 	possible, outcomes := make(map[int]bool), make(map[kith.Outcome]int)
 	for _, call := range h.calls {
 		outcome := kith.OutcomeOf(call.err)
 		outcomes[outcome]++
 		possible[call.id] = possible[call.id] || outcome != kith.NotDone
 
-		position := slices.Index(final[shard.Of(fmt.Sprint(call.id), requestShards)], call.id)
-		if outcome == kith.Done && (call.err != nil || call.position != position) {
-			t.Errorf("request %d is at position %d, but got %d and the error %v", call.id, position, call.position, call.err)
+		all, at := final[shard.Of(fmt.Sprint(call.id), requestShards)], call.result.Position
+		if outcome == kith.Done && (call.err != nil || call.result.ID != call.id || at >= len(all) || all[at] != call.result) {
+			t.Errorf("request %d got %+v and the error %v, but the end is %v", call.id, call.result, call.err, all)
 		}
 	}
 
-	for _, id := range slices.Concat(final[:]...) {
-		if !possible[id] {
-			t.Errorf("request %d has taken effect twice, or although it was not done", id)
+	for _, ticket := range slices.Concat(final[:]...) {
+		if !possible[ticket.ID] {
+			t.Errorf("request %d has taken effect twice, or although it was not done", ticket.ID)
 		}
-		possible[id] = false
+		possible[ticket.ID] = false
 	}
 	t.Logf("calls: %v, with %d retries", outcomes, h.retries.Load())
 }

@@ -39,13 +39,13 @@ func TestPageShowsNotices(t *testing.T) {
 	long.Test(t)
 	browser := startBrowser(t)
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
-	report := journal.Report{Set: "orders", Kind: journal.SnapshotSkipped}
-	if _, err := node.KV().Set(t.Context(), report.Key(), []byte("the next owner replays")); err != nil {
+	report := journal.Report{Set: "orders", Kind: journal.BusyEncoding}
+	if _, err := node.KV().Set(t.Context(), report.Key(), []byte("a worker is busy")); err != nil {
 		t.Fatal(err)
 	}
 
 	page := open(t, browser, serve(t, node).url+"/ui#token="+readToken)
-	page.awaitText("#findings", "the next owner replays")
+	page.awaitText("#findings", "a worker is busy")
 	page.awaitText("#verdict", "The node is healthy")
 	page.screenshots("notice")
 }

@@ -16,8 +16,6 @@ type Admin struct {
 	Store Store
 	Log   *slog.Logger
 
-	Rehearsals Rehearsals // decides how a replay that differs is reported
-
 	// Lock blocks until it holds a lock. Afterwards Store sees all earlier changes.
 	Lock func(ctx context.Context, name string) (release func(), err error)
 	// StopWorkers takes the first position among the set's workers, so that none starts. It fails

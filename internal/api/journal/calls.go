@@ -80,7 +80,7 @@ func (e *remoteError) Unwrap() error { return e.kind }
 // Handle is the Handler of a journal. It refuses an event of which it would drop a field.
 func (j *Journal[State, Event]) Handle(ctx context.Context, r Request, call transport.Message) (transport.Message, error) {
 	if read, ok := bytes.CutPrefix(call.Body, []byte(readMark)); ok {
-		reply, err := j.answerRead(read)
+		reply, err := j.answerRead(ctx, read)
 		return transport.Message{Body: reply}, EncodeError(err)
 	}
 

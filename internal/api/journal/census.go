@@ -5,6 +5,10 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kith-go/kith/internal/outcome"
 )
 
 // census counts the data of many states by path, as in "state.Sold[]". A correct split may add up
@@ -49,6 +53,16 @@ func (c census) at(path string) *tally {
 
 func (t *tally) entries() int { return len(t.keys) + t.elements }
 
+// hasData reports whether there is data at a path, or below it.
+func (c census) hasData(path string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(c)), func(other string) bool { return isWithin(other, path) })
+}
+
+// isWithin reports whether path is outer, or leads through it.
+func isWithin(path, outer string) bool {
+	return path == outer || strings.HasPrefix(path, outer+".") || strings.HasPrefix(path, outer+"[")
+}
+
 // minCallerKeys is how many keys of requests a split must miss to look wrong. A few may be deletions.
 const minCallerKeys = 3
 
@@ -80,21 +94,55 @@ func (a *audit) addKey(key string, hash uint64, index, old int) {
 	a.splitKeys[hash] = true
 }
 
-// verdict describes the first loss, "" if there is none.
-func (a *audit) verdict(old int) string {
+// loss is data that a split seems to lose.
+type loss struct {
+	name string // a path of the census, or wrongKeys
+	text string
+}
+
+// wrongKeys names the loss of data that is in a shard where its callers do not look.
+const wrongKeys = "keys"
+
+// losses returns all losses of a split from old shards. A part that is empty stands for the parts in it.
+func (a *audit) losses(old int) (all []loss) {
+	var empty []string
 	for _, path := range slices.Sorted(maps.Keys(a.before)) {
 		switch before, after := a.before[path], a.after[path]; {
+		case slices.ContainsFunc(empty, func(outer string) bool { return isWithin(path, outer) }):
 		case after == nil:
-			return path + " had data, and is empty in all new shards"
+			all, empty = append(all, loss{path, path + " had data, and is empty in all new shards"}), append(empty, path)
 		case after.entries() < before.entries():
-			return fmt.Sprintf("%s had %d entries, and has %d", path, before.entries(), after.entries())
+			all = append(all, loss{path, fmt.Sprintf("%s had %d entries, and has %d", path, before.entries(), after.entries())})
 		}
 	}
 
 	// Every key selects a single shard, so only the requests show which keys the callers use.
 	used := slices.ContainsFunc(slices.Collect(maps.Keys(a.callerKeys)), func(hash uint64) bool { return a.splitKeys[hash] })
-	if old == 1 && len(a.splitKeys) > 0 && len(a.callerKeys) >= minCallerKeys && !used {
-		return "split has used none of the keys of the recent calls"
+	switch {
+	case old == 1 && len(a.splitKeys) > 0 && len(a.callerKeys) >= minCallerKeys && !used:
+		all = append(all, loss{wrongKeys, "split has used none of the keys of the recent calls"})
+	case a.misplaced != "":
+		all = append(all, loss{wrongKeys, a.misplaced})
 	}
-	return a.misplaced
+	return all
+}
+
+// check returns an error unless all losses are allowed. A name also allows the losses below it, but only
+// if split has dropped that part whole. So removing some entries does not hide a forgotten field.
+func (a *audit) check(losses []loss, allowed []string) error {
+	var names, texts []string
+	for _, l := range losses {
+		allows := func(name string) bool { return name == l.name || isWithin(l.name, name) && !a.after.hasData(name) }
+		if !slices.ContainsFunc(allowed, allows) {
+			names, texts = append(names, strconv.Quote(l.name)), append(texts, l.text)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	return &outcome.Error{
+		Err:  fmt.Errorf("%w: split loses data: %s", outcome.ErrInvalid, strings.Join(texts, "; ")),
+		Hint: "correct split or, if that is intended, add the option shard.AllowLoss(" + strings.Join(names, ", ") + ")",
+	}
 }

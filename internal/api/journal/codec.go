@@ -9,35 +9,42 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"unicode"
 
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// encode returns the JSON of a value, and the value as the next owner will decode it. It fails if a
-// string has changed, or if that value encodes to more or fewer bytes. It does not compare the bytes,
-// because a MarshalJSON method may write the elements of a set in any order.
+// encode returns the JSON of a value, and the value that is decoded from it. See decodeAndCompare.
 func encode[T any](value *T) (data []byte, decoded T, err error) {
+	marshal := func(value *T) ([]byte, error) { return json.Marshal(value) }
 	err = protect(func() (err error) {
-		if data, err = json.Marshal(value); err != nil {
+		if data, err = marshal(value); err != nil {
 			return err
 		}
-		if err = decode(data, &decoded); err != nil {
-			return err
-		}
-		if changesText(data, value, &decoded) {
-			return errors.New("a string is not valid UTF-8: use []byte")
-		}
-
-		again, err := json.Marshal(&decoded)
-		if err == nil && len(again) != len(data) {
-			return errors.New("it is different after encoding and decoding")
-		}
-		return err
+		return decodeAndCompare(data, value, &decoded, marshal)
 	})
 	return data, decoded, err
 }
 
-// decode is json.Unmarshal, but refuses fields that T does not have. The next snapshot would drop
+// decodeAndCompare decodes data, which marshal has returned for value. It fails if a string has
+// changed, or if the decoded value encodes to more or fewer bytes. It does not compare the bytes,
+// because a MarshalJSON method may write the elements of a set in any order.
+func decodeAndCompare[T any](data []byte, value, decoded *T, marshal func(*T) ([]byte, error)) error {
+	if err := decode(data, decoded); err != nil {
+		return err
+	}
+	if changesText(data, value, decoded) {
+		return errors.New("a string is not valid UTF-8: use []byte")
+	}
+
+	again, err := marshal(decoded)
+	if err == nil && len(again) != len(data) {
+		return errors.New("it is different after encoding and decoding")
+	}
+	return err
+}
+
+// decode is json.Unmarshal, but refuses fields that T does not have. The next write would drop
 // them.
 func decode[T any](data []byte, value *T) error {
 	d := json.NewDecoder(bytes.NewReader(data))
@@ -52,7 +59,7 @@ func decode[T any](data []byte, value *T) error {
 	return nil
 }
 
-// EncodeEvent returns the JSON of an event, and the event as the next owner will decode it. Errors
+// EncodeEvent returns the JSON of an event, and the event as the function gets it. Errors
 // match outcome.ErrInvalid or outcome.ErrTooLarge.
 func EncodeEvent[Event any](event Event) ([]byte, Event, error) {
 	data, decoded, err := encode(&event)
@@ -164,7 +171,17 @@ func jsonName(field reflect.StructField) (name string, inline bool) {
 	}
 
 	name, _, _ = strings.Cut(field.Tag.Get("json"), ",")
+	if strings.ContainsFunc(name, isReserved) {
+		name = ""
+	}
 	return cmp.Or(name, field.Name), field.Anonymous && name == "" && t.Kind() == reflect.Struct
+}
+
+// isReserved reports whether encoding/json ignores a name that has this character.
+func isReserved(r rune) bool {
+	const asciiEnd, quotes = '~', "\"'`\\"
+	isSymbol := ' ' <= r && r <= asciiEnd && !strings.ContainsRune(quotes, r)
+	return !isSymbol && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 }
 
 // checkEmbedded checks a type that encodes itself. If it has that method from an embedded field, as

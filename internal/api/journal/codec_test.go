@@ -80,3 +80,14 @@ func encodeError[T any](value T) error {
 	_, _, err := encode(&value)
 	return err
 }
+
+// TestStateTooDeepToDecode: encoding/json writes any depth, and reads only a limited one.
+func TestStateTooDeepToDecode(t *testing.T) {
+	state := new(tree)
+	for range 6000 {
+		state = &tree{Children: []*tree{state}}
+	}
+	if _, err := encodeState(state, shapeOf(reflect.TypeFor[tree]()), false); !strings.Contains(fmt.Sprint(err), "depth") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -20,6 +20,9 @@ func TestEmptyMapsSurvive(t *testing.T) {
 		ByID   map[uint8]Tags
 		ByAddr map[netip.Addr]map[string]Tags
 		Large  uint64
+		Only   struct {
+			Odd map[int]int `json:"€,omitempty"` // JSON ignores this name
+		}
 	}
 	tags := func() Tags { return Tags{Empty: map[string]int{}, Full: map[string]int{"a": 1}} }
 	live := &state{
@@ -31,9 +34,9 @@ func TestEmptyMapsSurvive(t *testing.T) {
 		ByAddr: map[netip.Addr]map[string]Tags{netip.IPv6Loopback(): {"<a>": tags()}},
 		Large:  1<<64 - 1,
 	}
+	live.Only.Odd = map[int]int{}
 
-	data := shapeOf(reflect.TypeFor[state]()).withEmptyMaps(reflect.ValueOf(live), jsonOf(reflect.ValueOf(live)))
-	if decoded, err := decodeState[state](data); err != nil || !reflect.DeepEqual(decoded, live) {
-		t.Errorf("got %s, error %v", data, err)
+	if e, err := encodeState(live, shapeOf(reflect.TypeFor[state]()), true); err != nil || !reflect.DeepEqual(e.state, live) {
+		t.Errorf("got %s, error %v", e.text, err)
 	}
 }

@@ -25,9 +25,9 @@ type File struct {
 	// Damage says why no owner can load them. The file may be incomplete then.
 	Damage string `json:"damage,omitempty"`
 
-	Snapshot FileValue   `json:"snapshot"`
-	Events   []FileValue `json:"events"`
-	Results  []FileValue `json:"results,omitempty"` // of the requests before the snapshot
+	Snapshot FileValue   `json:"snapshot"`          // the state, with all patches
+	Events   []FileValue `json:"events"`            // that the next owner applies to it, or damaged records
+	Results  []FileValue `json:"results,omitempty"` // of the requests that the state includes
 }
 
 // FileValue is a state, an event or a result, and the request that it belongs to.
@@ -101,17 +101,28 @@ func (f *File) fill(k keys, entries []kv.Entry) {
 	}
 
 	state, receipts, err := cutReceipts(c.snapshot)
-	if damage = cmp.Or(damage, err); damage != nil {
-		f.Damage = damage.Error()
+	damage, f.Events = cmp.Or(damage, err), []FileValue{}
+
+	if c.hasEvents() {
+		for _, e := range eventsOf(c.records) {
+			l, data, _ := cutLabel(e.text) // or it is not JSON either
+			f.Events = append(f.Events, fileValue(l, data))
+		}
+	} else {
+		patched, added, applied := applyRecords(state, c.records)
+		state, receipts = patched, append(receipts, added...)
+		for _, record := range c.records[applied:] {
+			damage = cmp.Or(damage, unreadable(k.record(c.head.generation, applied), errPatch))
+			f.Events = append(f.Events, FileValue{Damaged: cmp.Or(string(record), "an empty record")})
+		}
 	}
 
-	f.Snapshot, f.Events = fileValue(label{}, state), []FileValue{}
+	f.Snapshot = fileValue(label{}, state)
 	for _, r := range receipts {
 		f.Results = append(f.Results, fileValue(r.label, r.result))
 	}
-	for _, e := range eventsOf(c.records) {
-		l, data, _ := cutLabel(e.text) // or it is not JSON either
-		f.Events = append(f.Events, fileValue(l, data))
+	if damage != nil {
+		f.Damage = damage.Error()
 	}
 }
 
@@ -137,7 +148,7 @@ func (k keys) salvage(entries []kv.Entry) (c contents) {
 	return c
 }
 
-// version returns a digest of a journal's state and events. An unfinished snapshot or import does
+// version returns a digest of a journal's snapshot and records. An unfinished snapshot or import does
 // not change it.
 func (k keys) version(entries []kv.Entry) string {
 	c, digest := k.salvage(entries), sha256.New()

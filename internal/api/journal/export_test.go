@@ -24,8 +24,8 @@ func TestRequestsStayReadable(t *testing.T) {
 	}
 
 	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return fmt.Append(nil, (*c)[o.Item]) })
-	replayed, err := apply.replay(goldenKeys, c, len(c.records), exactResults, new(Hangs))
-	if r := newRequests(Retention{}, replayed.receipts, time.Now()); err != nil || replayed.differs != "" || r.forgotten != 5 || string(r.byID["a b"].result) != "3" || string(r.byID["c"].result) != "6" {
+	l, err := apply.load(goldenKeys, c, new(Hangs))
+	if r := newRequests(Retention{}, l.receipts, time.Now()); err != nil || r.forgotten != 5 || string(r.byID["a b"][0].result) != "3" || string(r.byID["c"][0].result) != "6" {
 		t.Errorf("got %+v, %v", r, err)
 	}
 
@@ -37,6 +37,21 @@ func TestRequestsStayReadable(t *testing.T) {
 	}
 	if snapshot, records, _ := f.encode(maxValue); !bytes.Equal(snapshot, c.snapshot) || !bytes.Equal(records[0], c.records[0]) {
 		t.Errorf("the import writes %q and %q", snapshot, records)
+	}
+}
+
+// TestExportOfPatches: after a damaged record, the file has the state before it, and the records since.
+func TestExportOfPatches(t *testing.T) {
+	var f File
+	f.fill(goldenKeys, entriesOf(goldenPatches(t)))
+	if string(f.Snapshot.Value) != `{"apple":5,"plum":4}` || len(f.Events) != 0 || len(f.Results) != 2 || f.Damage != "" {
+		t.Errorf("got %+v", f)
+	}
+
+	f = File{}
+	f.fill(goldenKeys, entriesOf(strings.Replace(goldenPatches(t), `plum":4`, `plum":5`, 1)))
+	if string(f.Snapshot.Value) != `{"apple":5,"pear":2}` || len(f.Events) != 1 || f.Events[0].Damaged == "" || !strings.Contains(f.Damage, "events/0000000001") {
+		t.Errorf("got %+v", f)
 	}
 }
 

@@ -34,7 +34,7 @@ type manifest struct {
 	Count     int    `json:"count"`
 	Digest    string `json:"digest"`          // of the copy
 	Successor string `json:"successor"`       // the digest of the journals that have replaced it
-	Lossy     bool   `json:"lossy,omitempty"` // these seem to lack data
+	Lossy     bool   `json:"lossy,omitempty"` // these lack data
 }
 
 // formerCopy is a complete former copy. The zero value is none.
@@ -91,10 +91,6 @@ func (a Admin) dropCopy() Op { return Op{Kind: OpDeletePrefix, Key: formerPrefix
 
 func (a Admin) dropArea(area int) Op { return Op{Kind: OpDeletePrefix, Key: areaPrefix(a.Set, area)} }
 
-func (a Admin) dropReport() Op {
-	return Op{Kind: OpDeletePrefix, Key: Report{Set: a.Set, Kind: ReshardLoses}.Key()}
-}
-
 // writeArea writes the keys of a copy, and then commits the further transactions. If that fails, it
 // removes the keys.
 func (s stopped) writeArea(ctx context.Context, c formerCopy, further ...[]Op) error {
@@ -112,8 +108,8 @@ func (s stopped) writeArea(ctx context.Context, c formerCopy, further ...[]Op) e
 }
 
 // keepOnly makes c the former copy, and removes all other keys under formerPrefix. It writes c again
-// if that has had to give way, and then only together with its report.
-func (s stopped) keepOnly(ctx context.Context, c formerCopy, report []Op) error {
+// if that has had to give way.
+func (s stopped) keepOnly(ctx context.Context, c formerCopy) error {
 	switch stored, err := s.readCopy(ctx); {
 	case err == nil && stored.manifest == c.manifest:
 		return s.commit(ctx, []Op{s.dropArea(1 - c.Area), {Kind: OpDeletePrefix, Key: pinKey(s.Set)}})
@@ -124,15 +120,14 @@ func (s stopped) keepOnly(ctx context.Context, c formerCopy, report []Op) error 
 	if err := s.commit(ctx, []Op{s.dropCopy()}); err != nil || len(c.journals) == 0 {
 		return err
 	}
-	return s.writeArea(ctx, c, append([]Op{s.setManifest(c.manifest)}, report...))
+	return s.writeArea(ctx, c, []Op{s.setManifest(c.manifest)})
 }
 
 var errRestoring = fmt.Errorf("%w: a restore is unfinished, and the former copy is the only one: restore it again with force", outcome.ErrInvalid)
 
-// Discard deletes the former copy of a set, if it has one, and the report of its Reshard. It refuses
-// to delete the only copy.
+// Discard deletes the former copy of a set, if it has one. It refuses to delete the only copy.
 func Discard(ctx context.Context, a Admin) error {
-	result, err := a.Store.Commit(ctx, Txn{Key: pinKey(a.Set), Ops: []Op{a.dropCopy(), a.dropReport()}})
+	result, err := a.Store.Commit(ctx, Txn{Key: pinKey(a.Set), Ops: []Op{a.dropCopy()}})
 	if err == nil && !result.Succeeded {
 		return refused(errRestoring)
 	}
@@ -190,7 +185,7 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 	if err := s.replaceAll(ctx, former.journals, early, []Op{a.dropCopy()}); err != nil {
 		return 0, outcome.AtLeast(err, effect)
 	}
-	return s.Count, outcome.AtLeast(s.commit(ctx, []Op{a.dropReport()}), outcome.Done)
+	return s.Count, nil
 }
 
 // vacate pins the former copy and deletes the journals, unless the copy has gone since it was read.

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -33,13 +32,12 @@ type Host struct {
 	Context context.Context
 	GiveUp  context.CancelCauseFunc
 
-	Guard      *Guard
-	Hangs      *Hangs
-	Budget     *Budget
-	Rehearsals Rehearsals
+	// AllowsPatches reports whether the cluster is known to have state.PatchFeature. It may block.
+	AllowsPatches func() bool
 
-	// Cluster returns the ID of the cluster, "" if that fails. It is called only in tests; see Record.
-	Cluster func(context.Context) string
+	Guard    *Guard
+	Hangs    *Hangs
+	Reporter *Reporter
 
 	// Serve ends the loading of the shard, and sets its handlers for calls with a request ID and for
 	// the others.
@@ -47,10 +45,6 @@ type Host struct {
 
 	// MinRecords, if not 0, replaces the constant minRecords. Tests lower it.
 	MinRecords int
-}
-
-func (h *Host) inform(message, reason string) {
-	h.Log.Info(message, "shards", h.Set, "shard", h.Index, "reason", reason)
 }
 
 // Store is the cluster's keys, on a node or over HTTP. Its errors are *outcome.Error.
@@ -111,7 +105,6 @@ type Guard struct {
 
 	snapshotErr atomic.Pointer[error]
 	handler     atomic.Pointer[Handler]
-	drain       atomic.Pointer[func(limit time.Duration)]
 }
 
 // SetHandler sets the shard's handler of calls with a request ID.
@@ -134,15 +127,6 @@ func (g *Guard) SnapshotErr() error {
 		return *err
 	}
 	return nil
-}
-
-// Drain saves the state of a shard whose function and calls have returned. It blocks until that is
-// done or the shard ends, but at most for half of the drain timeout and for maxDrainTime, and a
-// quarter longer to report a slow state. A timeout of 0 is the default.
-func (g *Guard) Drain(timeout time.Duration) {
-	if drain := g.drain.Load(); drain != nil {
-		(*drain)(min(cmp.Or(timeout/2, maxDrainTime), maxDrainTime))
-	}
 }
 
 // Close waits for the journal's goroutines, and admits no more. The shard's context must have ended.

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/fair"
@@ -16,59 +15,35 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// MaxEvent limits an encoded event, in bytes. One transaction must be able to read it and the head.
+// MaxEvent limits an encoded event, in bytes.
 const MaxEvent = 1_000_000
 
 // Journal is shard.Journal and shard.Machine, which document it. Its errors are *outcome.Error
 // without an operation and a name.
 type Journal[State, Event any] struct {
-	host      Host
-	apply     Apply[State, Event]
-	options   Options
-	shape     shape // of State
-	hasMaps   bool  // in State or Event
-	results   resultKind
-	recording *recording // nil outside of tests
-	changed   chan struct{}
-	readers   sync.Map // of reader, by name
+	host    Host
+	apply   Apply[State, Event]
+	shape   shape // of State
+	changed chan struct{}
+	readers sync.Map // of reader, by name
 
-	encodingSince atomic.Pointer[time.Time] // nil unless the writer encodes the state
+	// The writer changes the state only while the gate is closed.
+	gate  gate
+	state *State
 
-	// Only the writer changes the state, so it reads it without the lock.
-	stateMu sync.RWMutex
-	state   *State
-
-	mu      sync.Mutex // guards the next four fields
+	mu      sync.Mutex // guards the next three fields
 	queue   []*pending[Event]
-	tasks   []func() // for the writer
 	order   fair.Order
 	writing bool // the writer runs
 
 	// These belong to the writer.
 	log      *log
+	text     []byte // the JSON of the state before the current batch; nil if there is none
 	requests *requests
-	crowded  bool // a snapshot is due, and does not fit into the quota
-	postpone int  // no snapshot is tried with fewer records
-
-	tail       tail
-	schedule   schedule
-	idle       *time.Timer   // nil before the first event
-	written    time.Time     // when the last event was
-	idleAt     int           // schedule.events when the journal was last idle
-	nextSave   time.Time     // of an idle journal, at the earliest
-	encodeTime time.Duration // of the state, when it was last encoded
-	stateBytes int           // likewise, or when it was loaded
-	inspected  bool          // a snapshot was searched for losses, and no loss is known since
-	reported   map[ReportKind]time.Time
-
-	replayDiffers bool // a rehearsal has shown that
-}
-
-// Options are those of a machine. The zero value is for a journal without results.
-type Options struct {
-	Keep      Retention
-	StrictIDs bool         // see shard.StrictRequestIDs
-	Result    reflect.Type // of the function
+	batches  int      // that this owner has stored
+	crowded  bool     // a snapshot is due, and does not fit into the quota
+	postpone int      // no snapshot is tried with fewer records
+	reports  []Report // that are not stored yet
 }
 
 // pending is an event whose caller waits.
@@ -82,12 +57,13 @@ type pending[Event any] struct {
 
 	// These belong to the writer until it has answered.
 	label    label
+	used     bool // the function has seen event, and may have changed it
 	result   []byte
 	rejected error // how the function has failed at the event, or why it has no room
 	answered bool
 }
 
-// size bounds the bytes that the event takes in a record.
+// size returns the bytes of the event and its label.
 func (p *pending[Event]) size() int {
 	if p.request.ID == "" {
 		return len(p.data)
@@ -104,7 +80,7 @@ func (p *pending[Event]) answer(err error) {
 }
 
 // Open is shard.OpenJournal and shard.OpenMachine.
-func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, Event], options Options) (*Journal[State, Event], error) {
+func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, Event], keep Retention) (*Journal[State, Event], error) {
 	err := cmp.Or(CheckType[State]("state"), CheckType[Event]("event"))
 	if err == nil {
 		err = host.Guard.claim()
@@ -113,58 +89,43 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 		return nil, refused(err)
 	}
 
-	state := shapeOf(reflect.TypeFor[State]())
-	j := &Journal[State, Event]{
-		host:     host,
-		apply:    apply,
-		options:  options,
-		shape:    state,
-		hasMaps:  state.maps || shapeOf(reflect.TypeFor[Event]()).maps,
-		changed:  make(chan struct{}, 1),
-		results:  resultKindOf(options.Result),
-		reported: make(map[ReportKind]time.Time),
-	}
-	if err := j.load(ctx); err != nil {
+	j := &Journal[State, Event]{host: host, apply: apply, shape: shapeOf(reflect.TypeFor[State]()), changed: make(chan struct{}, 1)}
+	if err := j.load(ctx, keep); err != nil {
 		host.Guard.unclaim()
 		return nil, refused(err)
 	}
 
-	host.Guard.drain.Store(new(j.drain))
 	if j.log.revision != 0 {
 		wakeup.Signal(j.changed)
 	}
 
-	// The former owner was interrupted, or the replay has something to report.
-	if j.log.garbage || j.log.isSnapshotDue() || len(j.tasks) > 0 {
-		j.writing = true
-		if !host.Guard.start(j.run) {
-			return nil, lost(host.Context)
-		}
+	writer := j.run
+	switch {
+	case j.log.hasEvents():
+		j.gate.close()
+		writer = func() { j.saveReplayed(); j.run() }
+	case !j.log.garbage && !j.log.isSnapshotDue(): // the former owner has left no work
+		return j, nil
 	}
-	if j.recording != nil {
-		j.recording.join(host.Context, j)
+
+	j.writing = true
+	if !host.Guard.start(writer) {
+		return nil, lost(host.Context)
 	}
 	return j, nil
 }
 
 // load reads the log and builds the state.
-func (j *Journal[State, Event]) load(ctx context.Context) (err error) {
+func (j *Journal[State, Event]) load(ctx context.Context, keep Retention) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(j.host.Context, cancel)()
 
-	if isRecording() && j.host.Cluster != nil {
-		j.recording = recordingOf(j.host.Cluster(ctx))
-	}
-	j.schedule.over = j.host.Rehearsals == RehearseNever || j.host.Rehearsals == RehearseInChecks && j.recording == nil
-
 	opened := time.Now()
 	if j.log, err = readLog(ctx, j.host); err == nil {
 		err = j.host.Hangs.load(j.log, func() error {
-			began := time.Now()
-			state, receipts, err := j.replayed(len(j.log.records))
-			j.state, j.requests, j.tail.took = state, newRequests(j.options.Keep, receipts, opened), time.Since(began)
-			j.stateBytes = len(j.storedState())
+			l, err := j.apply.load(j.log.keys, j.log.contents, j.host.Hangs)
+			j.state, j.text, j.requests = l.state, l.text, newRequests(keep, l.receipts, opened)
 			return err
 		})
 	}
@@ -175,11 +136,17 @@ func (j *Journal[State, Event]) load(ctx context.Context) (err error) {
 }
 
 // Read is shard.Journal.Read.
-func (j *Journal[State, Event]) Read(fn func(*State)) {
-	j.stateMu.RLock()
-	defer j.stateMu.RUnlock()
+func (j *Journal[State, Event]) Read(fn func(*State)) { j.read(context.Background(), fn) }
+
+// read is Read that returns false, without calling fn, if ctx ends while it waits for a write.
+func (j *Journal[State, Event]) read(ctx context.Context, fn func(*State)) bool {
+	if !j.gate.enter(ctx) {
+		return false
+	}
+	defer j.gate.leave()
 
 	fn(j.state)
+	return true
 }
 
 // Changed is shard.Machine.Changed.
@@ -257,16 +224,6 @@ func (j *Journal[State, Event]) enqueue(p *pending[Event]) bool {
 		j.queue = append(j.queue, p)
 	}
 	return j.writing
-}
-
-// assign makes the writer call task between two writes, unless the shard ends first.
-func (j *Journal[State, Event]) assign(task func()) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-
-	if j.writing = j.writing || j.host.Guard.start(j.run); j.writing {
-		j.tasks = append(j.tasks, task)
-	}
 }
 
 // withdraw removes an event from the queue. It returns false if the writer has taken it.

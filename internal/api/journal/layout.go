@@ -48,7 +48,7 @@ func (k keys) head() string { return string(k) + "head" }
 
 func (k keys) setHead(h head) Op { return Op{Kind: OpSet, Key: k.head(), Value: h.encode()} }
 
-// generation returns the prefix of a snapshot and of the events that follow it.
+// generation returns the prefix of a snapshot and of the records that follow it.
 func (k keys) generation(g uint64) string { return fmt.Sprintf("%s%010d/", string(k), g) }
 
 func (k keys) chunk(g uint64, n int) string {
@@ -99,7 +99,7 @@ type contents struct {
 	revision kv.Revision // of the head, 0 if the journal has no keys
 	snapshot []byte      // empty in generation 0
 	chunks   int         // the keys of the snapshot
-	records  [][]byte    // one for each write, with an event on each line
+	records  [][]byte    // one for each write
 	garbage  bool        // the next generation is unfinished
 	checked  kv.Revision // at which the keys were as described
 }
@@ -171,8 +171,10 @@ func (k keys) parse(entries []kv.Entry) (c contents, err error) {
 }
 
 const (
-	// maxValue bounds chunks, and records of more than one event.
+	// maxValue bounds chunks, and batches of more than one event.
 	maxValue = 256 << 10
+	// maxRecord bounds a record. One transaction must be able to read it and the head.
+	maxRecord = 1_000_000
 	// maxTxn bounds the values of one transaction. It also fits into a request of the HTTP API.
 	maxTxn = 4 << 20
 )
@@ -227,7 +229,7 @@ const (
 
 // isSnapshotDue reports whether a snapshot of this size should be replaced, if so many records with
 // so many bytes follow it. So the records stay below half of a large snapshot, and snapshots cost a
-// constant number of bytes for each byte of an event.
+// constant number of bytes for each byte of a record.
 func isSnapshotDue(snapshot, records, recordBytes, minRecords int) bool {
 	tail := recordBytes + records*recordOverhead
 	return tail >= snapshot/2 && (records >= minRecords || tail >= maxValue)

@@ -3,6 +3,7 @@ package journal
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -23,8 +24,11 @@ func entriesOf(text string) (entries []kv.Entry) {
 	return entries
 }
 
-func golden(t testing.TB) string {
-	data, err := os.ReadFile("testdata/format-1.txt")
+func golden(t testing.TB) string        { return readGolden(t, "format-1.txt") }
+func goldenPatches(t testing.TB) string { return readGolden(t, "patches.txt") }
+
+func readGolden(t testing.TB, name string) string {
+	data, err := os.ReadFile("testdata/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +51,8 @@ func load(text string) (*cart, *log, error) {
 	}
 
 	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return nil })
-	replayed, err := apply.replay(goldenKeys, c, len(c.records), noResults, new(Hangs))
-	return replayed.state, &log{contents: c}, err
+	l, err := apply.load(goldenKeys, c, new(Hangs))
+	return l.state, &log{contents: c}, err
 }
 
 // TestFormatStaysReadable: the file is stored data, and never changes.
@@ -62,22 +66,24 @@ func TestFormatStaysReadable(t *testing.T) {
 	}
 }
 
+// TestPatchesStayReadable: the file is stored data, and never changes.
+func TestPatchesStayReadable(t *testing.T) {
+	if state, _, err := load(goldenPatches(t)); err != nil || !maps.Equal(*state, cart{"apple": 5, "plum": 4}) {
+		t.Errorf("got %v, %v", state, err)
+	}
+}
+
 func TestFormatIsWritten(t *testing.T) {
 	snapshot, _, err := encode(&cart{"apple": 3, "pear": 2})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	var batch []*pending[order]
-	for _, o := range []order{{"apple", 2}, {"plum", 4}} {
-		data, _, _ := encode(&o)
-		batch = append(batch, &pending[order]{data: data})
-	}
-
+	record := appendReceipts(makePatch(snapshot, []byte(`{"apple":5,"pear":2}`)), &receipt{label{900, 0xfe, "a b"}, []byte("5")})
 	ops := slices.Concat(goldenKeys.planGeneration(6, snapshot, nil, Limits{ValueBytes: 12, TxnOps: 128})...)
-	ops = append(ops, goldenKeys.setHead(headOf(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: new(Journal[cart, order]).recordOf(batch)})
+	ops = append(ops, goldenKeys.setHead(headOf(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: record})
 
-	stored := entriesOf(golden(t))
+	stored := entriesOf(goldenPatches(t))
 	for _, op := range ops {
 		same := func(e kv.Entry) bool { return e.Key == op.Key && bytes.Equal(e.Value, op.Value) }
 		if op.Kind == OpSet && !slices.ContainsFunc(stored, same) {
@@ -92,6 +98,7 @@ func TestDamageIsReported(t *testing.T) {
 		return strings.Join(slices.DeleteFunc(lines, func(l string) bool { return strings.Contains(l, part) }), "")
 	}
 	with := func(old, new string) string { return strings.Replace(golden(t), old, new, 1) }
+	patched := func(old, new string) string { return strings.Replace(goldenPatches(t), old, new, 1) }
 
 	for _, c := range []struct{ keys, want string }{
 		{without("/head"), `/head": it is missing`},
@@ -105,6 +112,10 @@ func TestDamageIsReported(t *testing.T) {
 		{with(`"N":4`, `"N":"four"`), `events/0000000000": event on line 2: json: cannot unmarshal string`},
 		{with(`"N":4`, `"N":4,"Gift":true`), `unknown field "Gift"`},
 		{with(`"N":4}`, `"N":4}{}`), "text follows"},
+		{patched("1:5", "1:6"), `events/0000000000": its patch is damaged`},
+		{patched("0,9,1", "0,99,1"), `events/0000000000": its patch is damaged`},
+		{patched("#900", "#x"), `events/0000000000": its patch is damaged`},
+		{patched("0000000001 =", `0000000001 {"N":1}|=`), `events/0000000001": its patch is damaged`},
 	} {
 		if _, _, err := load(c.keys); !errors.Is(err, ErrUnreadable) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %s", err, c.want)
@@ -114,6 +125,7 @@ func TestDamageIsReported(t *testing.T) {
 
 func FuzzLoad(f *testing.F) {
 	f.Add(golden(f))
+	f.Add(goldenPatches(f))
 	f.Add(goldenKeys.head() + " " + string(head{}.encode()))
 
 	f.Fuzz(func(t *testing.T, text string) {

@@ -34,10 +34,9 @@ type log struct {
 	keys keys
 	contents
 	recordBytes int // of all records
-	recordLimit int // for records of more than one event
+	recordLimit int // for the events of a batch
 
 	committed kv.Revision // of the last transaction, 0 if its reply was lost
-	explained string      // see explain
 }
 
 // readLog reads a journal, and writes nothing.
@@ -66,11 +65,8 @@ func checkCount(ctx context.Context, store Store, set string, count int) error {
 	return err
 }
 
-func (l *log) isSnapshotDue() bool { return l.isSnapshotDueAfter(0, 0) }
-
-// isSnapshotDueAfter is isSnapshotDue after so many further records with so many bytes.
-func (l *log) isSnapshotDueAfter(records, size int) bool {
-	return isSnapshotDue(len(l.snapshot), len(l.records)+records, l.recordBytes+size, cmp.Or(l.host.MinRecords, minRecords))
+func (l *log) isSnapshotDue() bool {
+	return isSnapshotDue(len(l.snapshot), len(l.records), l.recordBytes, cmp.Or(l.host.MinRecords, minRecords))
 }
 
 // append adds a record.
@@ -85,19 +81,6 @@ func (l *log) append(record []byte) error {
 	}
 
 	l.records, l.recordBytes = append(l.records, record), l.recordBytes+len(record)
-	return l.verify()
-}
-
-// amend replaces the last record by a shorter one. It fails only if the shard's context has ended.
-func (l *log) amend(record []byte) error {
-	last := len(l.records) - 1
-	set := Op{Kind: OpSet, Key: l.keys.record(l.head.generation, last), Value: record}
-	if err := l.insist(func() error { return l.commit(set, l.keys.setHead(l.head)) }); err != nil {
-		return err
-	}
-
-	l.recordBytes += len(record) - len(l.records[last])
-	l.records[last] = record
 	return l.verify()
 }
 
@@ -308,14 +291,6 @@ func (l *log) giveUp(cause error) {
 // report logs an error.
 func (l *log) report(message string, err error) {
 	l.host.Log.Error(message, "shards", l.host.Set, "shard", l.host.Index, "error", err)
-}
-
-// explain logs a decision that is not a fault, unless it is the same as the last one.
-func (l *log) explain(message, reason string) {
-	if l.explained != message {
-		l.explained = message
-		l.host.inform(message, reason)
-	}
 }
 
 // lost returns the error of a call that had no effect, because the shard's context has ended.

@@ -3,6 +3,7 @@ package journal
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -14,7 +15,7 @@ import (
 const readMark = "?"
 
 // reader returns the JSON of the reply to the JSON of a query.
-type reader func(query []byte) ([]byte, error)
+type reader[State any] func(state *State, query []byte) ([]byte, error)
 
 func checkReadName(name string) error {
 	if CheckID(name) != nil || strings.Contains(name, " ") {
@@ -38,36 +39,38 @@ func HandleRead[State, Event, Query, Reply any](j *Journal[State, Event], name s
 		return err
 	}
 
-	j.readers.Store(name, reader(func(data []byte) (encoded []byte, err error) {
+	j.readers.Store(name, reader[State](func(state *State, data []byte) ([]byte, error) {
 		var query Query
 		if err := decode(data, &query); err != nil {
 			return nil, fmt.Errorf("the owner cannot decode the query: %w", err)
 		}
 
-		j.Read(func(state *State) {
-			reply := fn(state, query) // may point into the state
-			encoded, err = json.Marshal(&reply)
-		})
-		return encoded, err
+		reply := fn(state, query) // may point into the state
+		return json.Marshal(&reply)
 	}))
 	return nil
 }
 
 // answerRead answers the body of a read, without its mark.
-func (j *Journal[State, Event]) answerRead(body []byte) (reply []byte, _ error) {
+func (j *Journal[State, Event]) answerRead(ctx context.Context, body []byte) (reply []byte, _ error) {
 	name, query, _ := bytes.Cut(body, []byte(" "))
 	read, ok := j.readers.Load(string(name))
 	if !ok {
 		return nil, refused(fmt.Errorf("%w: the owner has no read %.128q: its function must call shard.HandleRead", outcome.ErrInvalid, name))
 	}
 
-	err := protect(func() (err error) {
-		reply, err = read.(reader)(query)
-		return err
+	var err error
+	entered := j.read(ctx, func(state *State) {
+		err = protect(func() (err error) {
+			reply, err = read.(reader[State])(state, query)
+			return err
+		})
 	})
 	switch {
 	case j.host.Context.Err() != nil: // the next owner may have acknowledged events
 		return nil, lost(j.host.Context)
+	case !entered:
+		return nil, refused(context.Cause(ctx))
 	case err != nil:
 		return nil, refused(fmt.Errorf("%w: read %q: %w", outcome.ErrInvalid, name, err))
 	}

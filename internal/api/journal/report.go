@@ -1,29 +1,29 @@
 package journal
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/retry"
 )
 
 const (
 	// reportPrefix is outside the prefixes of sets, which hold only journals.
 	reportPrefix = "kith/journal-reports/"
-	// reportTTL ends a report that no owner has repeated.
-	reportTTL = 7 * 24 * time.Hour
-	// reportPause is how long an owner does not repeat a report.
-	reportPause = time.Hour
-	// reportTime is how long the writer tries to store one.
+	// reportTime is how long the writer tries to store a report.
 	reportTime = 5 * time.Second
 	// maxReport is the lowest value_bytes.
 	maxReport = 1024
+
+	// A shared value is reported once in sharedPause, and the report lasts for sharedTTL.
+	sharedPause, sharedTTL = time.Hour, 7 * 24 * time.Hour
+	// Encoding is reported when it has taken busyShare of a processor for busyWindow. The report lasts
+	// for busyTTL.
+	busyShare, busyWindow, busyTTL = 0.25, 10 * time.Second, time.Minute
 )
 
 // ReportKind says what a Report is about. The texts are parts of keys.
@@ -31,35 +31,10 @@ type ReportKind string
 
 // The kinds of reports.
 const (
-	ReplayDiffers   ReportKind = "replay"
-	ReplayAccepted  ReportKind = "replay-accepted" // ReplayDiffers under RehearseNever
-	SnapshotDiffers ReportKind = "split"
-	SnapshotSkipped ReportKind = "skipped"
-	RequestReused   ReportKind = "request-id"
-	ReshardLoses    ReportKind = "reshard"
-	FormerCopy      ReportKind = "copy" // has no text, and no key of its own
+	SharedValue  ReportKind = "split"
+	BusyEncoding ReportKind = "encoding"
+	FormerCopy   ReportKind = "copy" // has no text, and no key of its own
 )
-
-// replayKind returns the kind of report for a replay that differs. A program that has turned
-// rehearsals off may know that its function does not repeat itself.
-func (r Rehearsals) replayKind() ReportKind {
-	if r == RehearseNever {
-		return ReplayAccepted
-	}
-	return ReplayDiffers
-}
-
-// log logs a report of this kind, with attributes that say where it is from.
-func (k ReportKind) log(log *slog.Logger, text string, where ...any) {
-	switch k {
-	case SnapshotDiffers: // which does no harm to a value that never changes
-		log.Info("a snapshot changes the state of a journal", append(where, "reason", text)...)
-	case ReplayAccepted:
-		log.Info("a replay changes the results of a journal", append(where, "reason", text)...)
-	default:
-		log.Error("the program breaks a rule of journals", append(where, "problem", text)...)
-	}
-}
 
 // Report is something about the journals of a set that an operator should know. The cluster keeps
 // the latest one of each set and kind.
@@ -78,12 +53,11 @@ func (r Report) Key() string { return ReportPrefix(r.Set) + string(r.Kind) }
 // op returns the operation that stores the report.
 func (r Report) op() Op {
 	text := strings.ToValidUTF8(r.Text[:min(len(r.Text), maxReport)], "")
-	return Op{Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: reportTTL}
-}
-
-func (r Report) store(ctx context.Context, store Store) error {
-	_, err := store.Commit(ctx, Txn{Ops: []Op{keepCopies, r.op()}})
-	return err
+	ttl := sharedTTL
+	if r.Kind == BusyEncoding {
+		ttl = busyTTL
+	}
+	return Op{Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: ttl}
 }
 
 // Reports returns the reports of all sets.
@@ -103,56 +77,49 @@ func Reports(m *state.Machine) (reports []Report) {
 	return reports
 }
 
-// takeReport reports whether a report of this kind is due, and counts it.
-func (j *Journal[State, Event]) takeReport(kind ReportKind) bool {
-	if last, ok := j.reported[kind]; ok && time.Since(last) < reportPause {
-		return false
-	}
-	j.reported[kind] = time.Now()
-	return true
+// Reporter decides what the journals of one set in this process report. The zero value is ready. It is
+// safe for concurrent use.
+type Reporter struct {
+	mu         sync.Mutex
+	nextShared time.Time     // no shared value is reported earlier
+	since      time.Time     // the start of the current window
+	encoding   time.Duration // within the window
+	largest    int           // the bytes of a state within the window
 }
 
-// reportOf returns a report about the shard.
-func (h *Host) reportOf(kind ReportKind, text string) Report {
-	return Report{Set: h.Set, Kind: kind, Text: fmt.Sprintf("shard %d: %s", h.Index, text)}
-}
+// observe counts a state that was encoded, and returns the reports that are due, without their set.
+// shared is as in encodedState.
+func (r *Reporter) observe(took time.Duration, size int, shared string) (due []Report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-// report logs and stores a mistake of the program, or a suspicion. The journal continues.
-func (j *Journal[State, Event]) report(kind ReportKind, text string) {
-	if !j.takeReport(kind) {
-		return
+	now := time.Now()
+	if shared != "" && !now.Before(r.nextShared) {
+		r.nextShared = now.Add(sharedPause)
+		due = append(due, Report{Kind: SharedValue, Text: shared + " is a shared pointer or map, which JSON splits into copies"})
 	}
 
-	kind.log(j.host.Log, text, "shards", j.host.Set, "shard", j.host.Index)
-	j.storeReport(j.host.reportOf(kind, text))
+	r.encoding, r.largest = r.encoding+took, max(r.largest, size)
+	if window := now.Sub(r.since); window >= busyWindow {
+		if share := r.encoding.Seconds() / window.Seconds(); share >= busyShare {
+			text := fmt.Sprintf("a worker spends %.0f%% of a processor on encoding states of up to %d bytes", 100*share, r.largest)
+			due = append(due, Report{Kind: BusyEncoding, Text: text})
+		}
+		r.since, r.encoding, r.largest = now, 0, 0
+	}
+	return due
 }
 
-// reportSkipped reports that the next owner has to replay events. That is a risk and no mistake, so a
-// program that has turned rehearsals off only gets the log. It blocks for at most limit, and makes one
-// attempt. Any goroutine may call it.
-func (h *Host) reportSkipped(reason string, limit time.Duration) {
-	h.inform("skipping the snapshot of a journal", reason)
-	if h.Rehearsals == RehearseNever {
-		return
+// storeReports makes one attempt to store each report that is due.
+func (j *Journal[State, Event]) storeReports() {
+	for _, r := range j.reports {
+		if r.Set = j.host.Set; r.Kind == SharedValue {
+			j.host.Log.Info("JSON changes the state of a journal", "shards", r.Set, "shard", j.host.Index, "reason", r.Text)
+		}
+
+		ctx, cancel := j.host.Late.WithTimeout(j.host.Context, reportTime, 2*late.Commit)
+		_, _ = j.host.Store.Commit(ctx, Txn{Ops: []Op{keepCopies, r.op()}}) // it is repeated while its cause lasts
+		cancel()
 	}
-
-	ctx, cancel := context.WithTimeout(h.Context, limit)
-	defer cancel()
-
-	_ = h.reportOf(SnapshotSkipped, "the next owner replays the latest events, because "+reason).store(ctx, h.Store) // the log has it
-}
-
-// storeReport tries again later if it fails, as at a full quota.
-func (j *Journal[State, Event]) storeReport(r Report) {
-	ctx, cancel := j.host.Late.WithTimeout(j.host.Context, reportTime, 2*late.Commit)
-	defer cancel()
-
-	if r.store(ctx, j.host.Store) != nil {
-		time.AfterFunc(retry.Jitter(time.Minute), func() {
-			j.assign(func() {
-				j.reported[r.Kind] = time.Now() // so that no second one waits beside it
-				j.storeReport(r)
-			})
-		})
-	}
+	j.reports = nil
 }

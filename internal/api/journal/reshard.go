@@ -37,23 +37,22 @@ const workersPoll, workersPatience = 500 * time.Millisecond, 70 * time.Second
 type Split[State any] func(from *State, to func(key string) *State)
 
 // Reshard is shard.Reshard. It writes the new journals beside the old ones, and then deletes those
-// in one change.
-func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], result reflect.Type, split Split[State]) error {
+// in one change. allowed names the losses that are intended.
+func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], split Split[State], allowed []string) error {
 	if err := cmp.Or(CheckType[State]("state"), CheckType[Event]("event")); err != nil {
 		return refused(err)
 	}
 
-	results := resultKindOf(result)
-	err := tryReshard(ctx, a, apply, results, split)
+	err := tryReshard(ctx, a, apply, split, allowed)
 	for end := time.Now().Add(workersPatience); errors.Is(err, ErrWorkers) && time.Now().Before(end) && wakeup.Sleep(ctx, workersPoll); {
-		if next := tryReshard(ctx, a, apply, results, split); ctx.Err() == nil || outcome.Of(next) != outcome.NotDone {
+		if next := tryReshard(ctx, a, apply, split, allowed); ctx.Err() == nil || outcome.Of(next) != outcome.NotDone {
 			err = next
 		}
 	}
 	return err
 }
 
-func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], results resultKind, split Split[State]) error {
+func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], split Split[State], allowed []string) error {
 	unlock, err := a.lock(ctx)
 	if err != nil {
 		return refused(err)
@@ -78,7 +77,7 @@ func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[Stat
 	}
 
 	audit := newAudit()
-	parts, err := divide(ctx, a, s.stored, apply, results, split, audit)
+	parts, err := divide(ctx, a, s.stored, apply, split, audit)
 	if err != nil {
 		return refused(err)
 	}
@@ -86,55 +85,47 @@ func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[Stat
 	if err != nil {
 		return refused(err)
 	}
-	return s.convert(ctx, journals, audit.verdict(s.stored))
+
+	losses := audit.losses(s.stored)
+	if err := audit.check(losses, allowed); err != nil {
+		return refused(err)
+	}
+	return s.convert(ctx, journals, len(losses) > 0)
 }
 
-// convert replaces the stored journals, and keeps them as the former copy if that fits. loss is what
-// the new journals seem to lack, or "".
-func (s stopped) convert(ctx context.Context, journals []Op, loss string) error {
+// convert replaces the stored journals, and keeps them as the former copy if that fits. lossy means
+// that the new journals lack data.
+func (s stopped) convert(ctx context.Context, journals []Op, lossy bool) error {
 	earlier, err := s.readCopy(ctx)
 	if err != nil && !errors.Is(err, ErrNoCopy) {
 		return refused(err)
 	}
-	next, err := s.nextCopy(ctx, earlier, journals, loss)
+	next, err := s.nextCopy(ctx, earlier, journals, lossy)
 	if err != nil {
 		return refused(err)
 	}
 
-	var report []Op
-	if loss != "" {
-		text := fmt.Sprintf("the reshard from %d to %d seems to have lost data: %s", s.stored, s.Count, loss)
-		report = []Op{Report{Set: s.Set, Kind: ReshardLoses, Text: text}.op()}
+	switch err = s.switchOver(ctx, journals, earlier, next); {
+	case err == nil:
+		s.settleCopy(ctx, next)
+	case outcome.Of(err) == outcome.NotDone:
+		s.settleCopy(ctx, earlier)
 	}
-
-	err = s.switchOver(ctx, journals, report, earlier, next)
-	if err != nil && outcome.Of(err) == outcome.NotDone {
-		s.settleCopy(ctx, earlier, nil)
-		return err
-	}
-
-	if loss != "" {
-		s.Log.Error("a reshard seems to have lost data", "shards", s.Set, "problem", loss)
-	}
-	if err == nil { // otherwise either copy may be the right one, and the manifest says which
-		s.settleCopy(ctx, next, report)
-	}
-	return err
+	return err // after an unknown outcome either copy may be the right one, and the manifest says which
 }
 
 // settleCopy is keepOnly, whose failure does not fail a Reshard.
-func (s stopped) settleCopy(ctx context.Context, c formerCopy, report []Op) {
-	if err := s.keepOnly(ctx, c, report); err != nil {
+func (s stopped) settleCopy(ctx context.Context, c formerCopy) {
+	if err := s.keepOnly(ctx, c); err != nil {
 		s.Log.Warn("cannot update the former journals after a reshard", "shards", s.Set, "error", err)
 	}
 }
 
 // switchOver replaces the journals in the first of three ways that fits into the quota. Wherever it
-// is interrupted, the set has the copy that belongs to its journals, with its report, or no copy.
-// report has at most one operation.
-func (s stopped) switchOver(ctx context.Context, journals, report []Op, earlier, next formerCopy) (err error) {
+// is interrupted, the set has the copy that belongs to its journals, or no copy.
+func (s stopped) switchOver(ctx context.Context, journals []Op, earlier, next formerCopy) (err error) {
 	atOnce := func(changeCopy Op) error {
-		return s.replaceAll(ctx, slices.Concat(journals, report), []Op{keepCopies}, []Op{changeCopy})
+		return s.replaceAll(ctx, journals, []Op{keepCopies}, []Op{changeCopy})
 	}
 
 	// The next copy replaces the earlier one.
@@ -162,14 +153,11 @@ func (s stopped) switchOver(ctx context.Context, journals, report []Op, earlier,
 	if err := s.commit(ctx, []Op{s.dropCopy()}); err != nil {
 		return refused(err)
 	}
-	if err = s.replaceAll(ctx, journals, nil, nil); err == nil && report != nil {
-		_ = s.commit(ctx, append([]Op{keepCopies}, report...)) // the log has it
-	}
-	return err
+	return s.replaceAll(ctx, journals, nil, nil)
 }
 
 // nextCopy returns the former copy that the set is to have after convert.
-func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op, loss string) (formerCopy, error) {
+func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op, lossy bool) (formerCopy, error) {
 	current, err := s.list(ctx, SetPrefix(s.Set))
 	if err != nil {
 		return formerCopy{}, err
@@ -179,22 +167,13 @@ func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op
 		Count:     s.stored,
 		Digest:    digestOf(current),
 		Successor: digestOf(journals),
-		Lossy:     loss != "",
+		Lossy:     lossy,
 	}
 
 	// The only complete copy stays while the journals have nothing that it lacks.
 	if earlier.Lossy && m.Digest == earlier.Successor {
 		earlier.Successor = m.Successor
 		return earlier, nil
-	}
-
-	// It also stays when a release is rolled back, and reshards again. But a set whose report was
-	// removed or has expired has accepted the loss.
-	if earlier.Lossy && earlier.Count == s.Count {
-		reports, err := s.Store.List(ctx, Report{Set: s.Set, Kind: ReshardLoses}.Key(), 1)
-		if err != nil || len(reports) > 0 {
-			return earlier, err
-		}
 	}
 	return formerCopy{manifest: m, journals: current}, nil
 }
@@ -232,7 +211,7 @@ type part[State any] struct {
 }
 
 // divide reads the journals of the old count, and returns those of the new one.
-func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply[State, Event], results resultKind, split Split[State], audit *audit) ([]part[State], error) {
+func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply[State, Event], split Split[State], audit *audit) ([]part[State], error) {
 	parts := make([]part[State], a.Count)
 	var index int
 	to := func(key string) *State {
@@ -247,7 +226,6 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 		return p.state
 	}
 
-	differs := false
 	for index = range old {
 		k := keysOf(a.Set, old, index)
 		stored, err := k.read(ctx, a.Store)
@@ -258,16 +236,12 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 			continue
 		}
 
-		replayed, err := apply.replay(k, stored, len(stored.records), results, new(Hangs))
+		l, err := apply.load(k, stored, new(Hangs))
 		if err != nil {
 			return nil, err
 		}
-		if replayed.differs != "" && !differs {
-			differs = true
-			a.reportReplay(ctx, fmt.Sprintf("shard %d of %d, in a reshard: %s", index, old, replayed.differs))
-		}
 
-		state, receipts := replayed.state, replayed.receipts
+		state, receipts := l.state, l.receipts
 		addState(audit.before, state)
 		if err := protect(func() error { split(state, to); return nil }); err != nil {
 			return nil, fmt.Errorf("%w: split shard %d: %w", outcome.ErrInvalid, index, err)
@@ -290,13 +264,6 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 	return parts, nil
 }
 
-// reportReplay reports a replay that differs. The reshard continues, as an owner would.
-func (a Admin) reportReplay(ctx context.Context, text string) {
-	kind := a.Rehearsals.replayKind()
-	kind.log(a.Log, text, "shards", a.Set)
-	_ = Report{Set: a.Set, Kind: kind, Text: text}.store(ctx, a.Store) // the log has it
-}
-
 // heirs returns the new shards that must know a request to an old one, as the first index and the
 // distance between them: the shard of its key, or else all that can get keys of the old shard.
 func heirs(keyHash uint64, index, old, count int) (first, step int) {
@@ -310,11 +277,13 @@ func heirs(keyHash uint64, index, old, count int) (first, step int) {
 	return index % step, step
 }
 
-func (p part[State]) snapshot() (data []byte, err error) {
+func (p part[State]) snapshot(of shape) (data []byte, _ error) {
 	if p.state != nil {
-		if data, _, err = encode(p.state); err != nil {
+		e, err := encodeState(p.state, of, true)
+		if err != nil {
 			return nil, err
 		}
+		data = e.text
 	}
 
 	slices.SortStableFunc(p.receipts, func(a, b *receipt) int { return cmp.Compare(a.time, b.time) })
@@ -328,8 +297,9 @@ func (p part[State]) snapshot() (data []byte, err error) {
 
 // encodeParts returns the operations that write the new journals.
 func encodeParts[State any](s stopped, parts []part[State]) (ops []Op, _ error) {
+	of := shapeOf(reflect.TypeFor[State]())
 	for index, p := range parts {
-		snapshot, err := p.snapshot()
+		snapshot, err := p.snapshot(of)
 		if err != nil {
 			return nil, fmt.Errorf("%w: encode the new shard %d: %w", outcome.ErrInvalid, index, err)
 		}

@@ -1,9 +1,13 @@
 package journal
 
 import (
+	"encoding"
+	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"reflect"
+	"slices"
 	"time"
 )
 
@@ -81,6 +85,11 @@ func isHidden(field reflect.StructField) bool {
 	return field.Tag.Get("json") == "-" || field.Name == "_"
 }
 
+// isStored reports whether a field is part of the JSON of its struct.
+func isStored(field reflect.StructField) bool {
+	return (field.IsExported() || field.Anonymous) && !isHidden(field)
+}
+
 // String returns the step as Go writes it.
 func (s step) String() string {
 	switch s.from.Kind() {
@@ -96,41 +105,55 @@ func (s step) String() string {
 
 // shape is what the stored fields of a type can contain.
 type shape struct {
-	maps      bool
-	unordered bool                  // a value that encodes itself, other than a time
-	targets   map[reflect.Type]bool // of its pointers
-	flat      map[reflect.Type]bool // see isFlat
+	// fragile means that JSON which was encoded from the type may fail to decode: a part decodes
+	// itself, or is recursive and can exceed the depth that encoding/json reads.
+	fragile bool
+	targets map[reflect.Type]bool // of its pointers
+	flat    map[reflect.Type]bool // see isFlat
+	omitted omittedMaps
 }
 
 func shapeOf(t reflect.Type) shape {
 	s := shape{targets: make(map[reflect.Type]bool), flat: make(map[reflect.Type]bool)}
 
-	var visit func(reflect.Type)
-	visit = func(t reflect.Type) {
+	var visit func(t reflect.Type, outer []reflect.Type)
+	visit = func(t reflect.Type, outer []reflect.Type) {
+		s.fragile = s.fragile || slices.Contains(outer, t) || hasOwnDecoder(t)
 		if _, seen := s.flat[t]; seen {
 			return
 		}
-		s.flat[t] = isFlat(t)
-		s.unordered = s.unordered || encodes(typeUse{t, true}) && t != reflect.TypeFor[time.Time]()
+		s.flat[t], outer = isFlat(t), append(outer, t)
 
 		switch t.Kind() {
 		case reflect.Pointer:
 			s.targets[t.Elem()] = true
-			visit(t.Elem())
-		case reflect.Map, reflect.Slice, reflect.Array:
-			s.maps = s.maps || t.Kind() == reflect.Map
-			visit(t.Elem())
+			visit(t.Elem(), outer)
+		case reflect.Map:
+			visit(t.Key(), outer)
+			visit(t.Elem(), outer)
+		case reflect.Slice, reflect.Array:
+			visit(t.Elem(), outer)
 		case reflect.Struct:
 			for field := range t.Fields() {
-				if (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" {
-					visit(field.Type)
+				if isStored(field) {
+					visit(field.Type, outer)
 				}
 			}
 		}
 	}
 
-	visit(t)
+	visit(t, nil)
+	s.omitted = findOmittedMaps(slices.Collect(maps.Keys(s.flat)))
 	return s
+}
+
+// hasOwnDecoder reports whether t has a method for decoding. It trusts times and raw JSON.
+func hasOwnDecoder(t reflect.Type) bool {
+	if t == reflect.TypeFor[time.Time]() || t == reflect.TypeFor[json.RawMessage]() {
+		return false
+	}
+	p := reflect.PointerTo(t)
+	return implements[json.Unmarshaler](p) || implements[encoding.TextUnmarshaler](p)
 }
 
 // isFlat reports whether steps lead to no pointer, map, slice or hidden field in a value of type t.

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -17,9 +16,6 @@ const (
 	// If such a call returns after all, the function is only slow. Later calls get slowFactor times
 	// as long as it has taken.
 	slowFactor = 4
-
-	// lossGrace is how long a shard that has ended waits for the user's code in a snapshot or rehearsal.
-	lossGrace = 250 * time.Millisecond
 )
 
 // panicError is a panic of the user's code.
@@ -48,32 +44,6 @@ func protect(fn func() error) (err error) {
 		}
 	}()
 	return fn()
-}
-
-// untilLost returns the results of fn, or its panic. Soon after the context of the shard has ended,
-// it leaves fn behind and fails.
-func untilLost[T any](shard context.Context, fn func() (T, error)) (none T, _ error) {
-	var result T
-	err, done := errGoexit, make(chan struct{})
-	go func() {
-		defer close(done)
-		err = protect(func() (err error) {
-			result, err = fn()
-			return err
-		})
-	}()
-
-	select {
-	case <-done:
-		return result, err
-	case <-shard.Done():
-	}
-
-	select {
-	case <-done:
-	case <-time.After(lossGrace):
-	}
-	return none, lost(shard)
 }
 
 // watch calls step for 0 to n-1 in another goroutine, until one fails, panics or hangs. It returns

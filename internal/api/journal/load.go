@@ -1,0 +1,106 @@
+package journal
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/kith-go/kith/internal/mutation"
+)
+
+// Apply changes a state by one event. It returns the JSON of the result, nil if there is none.
+type Apply[State, Event any] func(*State, Event) []byte
+
+// encoded decodes an event and applies it.
+func (apply Apply[State, Event]) encoded(state *State, data []byte) (result []byte, _ error) {
+	var event Event
+	if err := decode(data, &event); err != nil {
+		return nil, err
+	}
+	return apply(state, event), nil
+}
+
+// loaded is a stored journal after decoding.
+type loaded[State any] struct {
+	state    *State
+	text     []byte // the stored JSON of state; nil if the journal has events
+	receipts []*receipt
+}
+
+// load decodes a journal. It calls apply only if the journal has events. Errors are ErrUnreadable.
+func (apply Apply[State, Event]) load(k keys, c contents, hangs *Hangs) (l loaded[State], err error) {
+	key := k.chunk(c.head.generation, 0) // the last one that has changed the text
+	if l.text, l.receipts, err = cutReceipts(c.snapshot); err != nil {
+		return l, unreadable(key, err)
+	}
+
+	if len(c.records) > 0 && !c.hasEvents() {
+		text, receipts, applied := applyRecords(l.text, c.records)
+		if applied < len(c.records) {
+			return l, unreadable(k.record(c.head.generation, applied), errPatch)
+		}
+		if !mutation.Bug(mutation.JournalForgetsRequests) {
+			l.receipts = append(l.receipts, receipts...)
+		}
+		l.text, key = text, k.record(c.head.generation, applied-1)
+	}
+
+	if l.state, err = decodeState[State](l.text); err != nil {
+		return l, unreadable(key, fmt.Errorf("decode the state: %w", err))
+	}
+	if !c.hasEvents() {
+		return l, nil
+	}
+
+	receipts, err := apply.replay(l.state, k, c, hangs)
+	return loaded[State]{state: l.state, receipts: append(l.receipts, receipts...)}, err
+}
+
+// hasEvents reports whether the records have events instead of patches. Releases up to 0.12.0 have
+// stored events, and an import can.
+func (c contents) hasEvents() bool {
+	return len(c.records) > 0 && !slices.ContainsFunc(c.records, isPatch)
+}
+
+// replay applies the stored events to the state of their snapshot.
+func (apply Apply[State, Event]) replay(state *State, k keys, c contents, hangs *Hangs) ([]*receipt, error) {
+	var receipts []*receipt
+	events := eventsOf(c.records)
+	failed, err := hangs.watch(len(events), func(i int) error {
+		l, data, err := cutLabel(events[i].text)
+		if err != nil {
+			return err
+		}
+
+		result, err := apply.encoded(state, data)
+		if l.id != "" {
+			receipts = append(receipts, &receipt{l, result})
+		}
+		return err
+	})
+	if err != nil {
+		e := events[failed]
+		err = fmt.Errorf("event on line %d: %w (event %d of `kith shards journal show`)", e.line, err, failed+1)
+		return nil, unreadable(k.record(c.head.generation, e.record), err)
+	}
+	return receipts, nil
+}
+
+// storedEvent is a line of a record.
+type storedEvent struct {
+	record, line int // from 0, and from 1
+	text         []byte
+}
+
+// eventsOf returns the lines of records that are not blank.
+func eventsOf(records [][]byte) (events []storedEvent) {
+	for n, record := range records {
+		number := 0
+		for line := range bytes.Lines(record) {
+			if number++; len(bytes.TrimSpace(line)) > 0 {
+				events = append(events, storedEvent{record: n, line: number, text: line})
+			}
+		}
+	}
+	return events
+}

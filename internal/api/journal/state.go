@@ -1,0 +1,83 @@
+package journal
+
+import (
+	"encoding/json"
+	"reflect"
+	"time"
+)
+
+// Decoding costs several times as much as encoding, so an owner does not do it for every batch. It
+// does for its first checkFirst batches, for every checkEvery-th, and for states of up to smallState
+// bytes. So a program's tests meet the state as the next owner would load it.
+const checkFirst, checkEvery, smallState = 8, 256, 4 << 10
+
+// encodedState is a state with its JSON.
+type encodedState[State any] struct {
+	text   []byte
+	state  *State        // with which the owner continues
+	shared string        // the path of a value that was shared, and is a copy in state
+	took   time.Duration // to encode and check it
+}
+
+// encodeState returns the JSON of a state. If thorough is true, or if that is cheap or necessary, it
+// also checks the JSON, and returns the state that it has decoded.
+func encodeState[State any](state *State, of shape, thorough bool) (e encodedState[State], _ error) {
+	began := time.Now()
+	marshal := func(state *State) ([]byte, error) {
+		text, err := json.Marshal(state)
+		if err != nil {
+			return nil, err
+		}
+		return of.omitted.restore(reflect.ValueOf(state), text), nil
+	}
+
+	err := protect(func() (err error) {
+		if e.text, err = marshal(state); err != nil {
+			return err
+		}
+		if !thorough && !of.fragile && len(e.text) > smallState && !hasReplacement(e.text) {
+			e.state = state
+			return nil
+		}
+
+		e.state = new(State)
+		if err := decodeAndCompare(e.text, state, e.state, marshal); err != nil {
+			return err
+		}
+		if thorough || len(of.targets) > 0 {
+			e.shared = findShared(state, e.state, of)
+		}
+		makeMap(e.state)
+		return nil
+	})
+
+	e.took = time.Since(began)
+	return e, err
+}
+
+// decodeState returns the state that has this JSON, or a new state if text is empty.
+func decodeState[State any](text []byte) (state *State, err error) {
+	state = new(State)
+	if len(text) > 0 {
+		err = protect(func() error { return decode(text, state) })
+	}
+	makeMap(state)
+	return state, err
+}
+
+// makeMap replaces a state that is a nil map by an empty one.
+func makeMap[State any](state *State) {
+	if v := reflect.ValueOf(state).Elem(); v.Kind() == reflect.Map && v.IsNil() {
+		v.Set(reflect.MakeMap(v.Type()))
+	}
+}
+
+// sizeOf returns the size of a state's JSON, 0 if it has none.
+func sizeOf[State any](state *State) (size int) {
+	_ = protect(func() error {
+		data, err := json.Marshal(state)
+		size = len(data)
+		return err
+	})
+	return size
+}
