@@ -38,8 +38,8 @@ type DoOption struct{ id string }
 // RequestID identifies an event, with 1 to 128 bytes of UTF-8 without control characters. While the
 // shard keeps the ID (see [KeepRequests]), a call that repeats it with the same key gets the first
 // result, also from a later owner and whatever its event is. With another key it is a new request.
-// [Machine.Do] has no key, so its ID matches that ID with any key. An event that was not done does not
-// use up its ID.
+// A request with an empty key, or from [Machine.Do], matches its ID with any key. An event that was not
+// done does not use up its ID.
 func RequestID(id string) DoOption { return DoOption{id} }
 
 // requestID returns "" if the options have no ID.

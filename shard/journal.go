@@ -53,10 +53,11 @@ type Journal[State, Event any] struct {
 // saves their result before the first read or, if that does not fit or has no JSON, with its first write.
 //
 // After any write, the state may be replaced by the one decoded from its JSON. That always happens
-// after an owner's first eight writes, for a state of up to 4 KiB, and if State is recursive or has a
-// part with its own decoding method, other than a time.Time. Such a write takes about four times as long
-// to encode. A pointer or map in two places then becomes two values, which kith doctor reports, and a
-// field with the tag `json:"-"` becomes zero. An empty map stays empty, also with the tag omitempty.
+// after an owner's first eight writes, and for a state of up to 4 KiB. A pointer or map in two places
+// then becomes two values, which kith doctor reports, and a field with the tag `json:"-"` becomes zero.
+// An empty map stays empty, also with the tag omitempty. If a part of State has a decoding method, each
+// write decodes the state, which costs several times as much as encoding it. The types of time, math/big,
+// net/netip and encoding/json do not count.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,

@@ -69,6 +69,7 @@ func TestRequestIsItsKeyAndItsID(t *testing.T) {
 			}
 			sendBoth()
 			wantResult(t, m, "1", 2) // without a key
+			wantHit(t, s.set("alpha").At(0), "", 2, id)
 			held.crash()
 		}
 

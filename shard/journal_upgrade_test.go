@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -83,7 +85,7 @@ func TestStoredEventsLoadIfTheirStateHasNoJSON(t *testing.T) {
 		})
 
 		_, err := m.Do(t.Context(), 9)
-		wantNotDone(t, err, shard.ErrInvalid, "NaN")
+		wantNotDone(t, err, shard.ErrInvalid, "send an event that removes the value")
 		s.wantWarnings("the snapshot of shard 0 has failed: json: unsupported value: NaN")
 
 		if got := mustDo(t, m, 0); got != 2 {
@@ -113,11 +115,50 @@ func TestPatchesBeginWithTheirFeatureLevel(t *testing.T) {
 			}
 		}
 
+		wantFormat := func(format string) {
+			t.Helper()
+			if head, err := s.Node("alpha").KV().Get(t.Context(), firstJournal+"head"); !strings.HasPrefix(string(head.Value), format) {
+				t.Errorf("the head is %q, want %s; error %v", head.Value, format, err)
+			}
+		}
+		wantFormat("format=1")
+
 		held.noPatches.Store(false)
 		appendNotes(t, j, "c")
+		wantFormat("format=2")
 		if held.crash(); s.records() != 1 {
 			t.Errorf("%d records, want 1", s.records())
 		}
 		wantNotes(t, s.hold("alpha").open(), "a", "b", "c")
+	})
+}
+
+// TestSnapshotsBelowTheLevelDoNotRepeatOldResults: those would outweigh a small state by far.
+func TestSnapshotsBelowTheLevelDoNotRepeatOldResults(t *testing.T) {
+	const events, kept = 600, 400
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		held, written := s.hold("alpha"), 0
+		held.noPatches.Store(true)
+		held.intercept = func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+			for _, op := range txn.Ops {
+				written += len(op.Value)
+			}
+			return send()
+		}
+
+		m, ids := held.openTally(shard.KeepRequests(time.Hour, kept)), manyNotes(events)
+		for i, id := range ids {
+			wantResult(t, m, id, i+1)
+		}
+		held.crash()
+		if f := s.export(); written > 1000*events || s.records() != 0 || len(f.Results) > kept+100 {
+			t.Errorf("%d bytes for each event, %d records and %d results", written/events, s.records(), len(f.Results))
+		}
+
+		m = s.hold("alpha").openTally()
+		for i := events - kept; i < events; i++ {
+			wantResult(t, m, ids[i], i+1)
+		}
+		wantResult(t, m, "new", events+1)
 	})
 }

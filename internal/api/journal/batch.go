@@ -50,6 +50,7 @@ func (j *Journal[State, Event]) attempt(batch []*pending[Event]) error {
 		return lost(j.host.Context)
 	}
 
+	patches := j.host.AllowsPatches() // may block, so readers must not wait for it
 	j.gate.close()
 	defer j.gate.open()
 
@@ -57,11 +58,16 @@ func (j *Journal[State, Event]) attempt(batch []*pending[Event]) error {
 		e, failed, err := j.applyAll(batch)
 		switch {
 		case err == nil:
-			if err = j.commit(e, receiptsOf(batch)); err == nil {
+			if err = j.commit(e, receiptsOf(batch), patches); err == nil {
 				return nil
 			}
 		case failed < len(batch):
 			batch[failed].rejected, err = err, nil
+		case j.hasNoJSON():
+			err = &outcome.Error{
+				Err:  fmt.Errorf("%w: the stored events give a state that has no JSON: %w", outcome.ErrInvalid, err),
+				Hint: "send an event that removes the value, or repair the journal with `kith shards journal export` and `import`",
+			}
 		default:
 			err = refused(fmt.Errorf("%w: %w", errState, err))
 		}
@@ -106,8 +112,8 @@ func (j *Journal[State, Event]) applyAll(batch []*pending[Event]) (_ encodedStat
 }
 
 // commit stores the effect of a batch, and continues from there.
-func (j *Journal[State, Event]) commit(e encodedState[State], receipts []*receipt) error {
-	if err := j.store(e.text, receipts); err != nil {
+func (j *Journal[State, Event]) commit(e encodedState[State], receipts []*receipt, patches bool) error {
+	if err := j.store(e.text, receipts, patches); err != nil {
 		return err
 	}
 
@@ -132,9 +138,12 @@ func (j *Journal[State, Event]) rollBack() error {
 	return nil
 }
 
+// hasNoJSON reports whether the state was built from stored events, and could not be encoded.
+func (j *Journal[State, Event]) hasNoJSON() bool { return j.text == nil && j.log.hasEvents() }
+
 // storedState returns a new copy of the state.
 func (j *Journal[State, Event]) storedState() (*State, error) {
-	if j.text == nil && j.log.hasEvents() { // they give a state that has no JSON
+	if j.hasNoJSON() {
 		l, err := j.apply.load(j.log.keys, j.log.contents, j.host.Hangs)
 		return l.state, err
 	}

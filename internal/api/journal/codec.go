@@ -14,34 +14,53 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// encode returns the JSON of a value, and the value that is decoded from it. See decodeAndCompare.
+// encode returns the JSON of a value, and the value that is decoded from it. It fails if they differ.
 func encode[T any](value *T) (data []byte, decoded T, err error) {
-	marshal := func(value *T) ([]byte, error) { return json.Marshal(value) }
 	err = protect(func() (err error) {
-		if data, err = marshal(value); err != nil {
+		if data, err = json.Marshal(value); err != nil {
 			return err
 		}
-		return decodeAndCompare(data, value, &decoded, marshal)
+		if err = decodeCopy(data, value, &decoded); err != nil {
+			return err
+		}
+		return checkDecoded(data, &decoded)
 	})
 	return data, decoded, err
 }
 
-// decodeAndCompare decodes data, which marshal has returned for value. It fails if a string has
-// changed, or if the decoded value encodes to more or fewer bytes. It does not compare the bytes,
-// because a MarshalJSON method may write the elements of a set in any order.
-func decodeAndCompare[T any](data []byte, value, decoded *T, marshal func(*T) ([]byte, error)) error {
-	if err := decode(data, decoded); err != nil {
-		return err
-	}
-	if changesText(data, value, decoded) {
+// decodeCopy decodes data, the JSON of value. It fails if a string has changed.
+func decodeCopy[T any](data []byte, value, decoded *T) error {
+	err := decode(data, decoded)
+	if err == nil && changesText(data, value, decoded) {
 		return errors.New("a string is not valid UTF-8: use []byte")
 	}
+	return err
+}
 
-	again, err := marshal(decoded)
-	if err == nil && len(again) != len(data) {
+// checkDecoded fails if a value that was decoded from data encodes to more or fewer bytes, apart from
+// members with zero values. It does not compare the bytes, because a MarshalJSON method may write the
+// elements of a set in any order.
+func checkDecoded[T any](data []byte, decoded *T) error {
+	again, err := json.Marshal(decoded)
+	if err == nil && len(again) != len(data) && contentBytes(again) != contentBytes(data) {
 		return errors.New("it is different after encoding and decoding")
 	}
 	return err
+}
+
+// contentBytes returns the size of the strings, numbers and true values in JSON. It leaves out zero
+// values and the names of members, which omitempty and omitzero can drop without a loss.
+func contentBytes(data []byte) (size int) {
+	for end, token := range tokens(data) {
+		switch token {
+		case nil, false, "", json.Number("0"), "0001-01-01T00:00:00Z":
+		default:
+			if _, isDelim := token.(json.Delim); !isDelim && !bytes.HasPrefix(data[end:], []byte(":")) {
+				size += len(fmt.Sprint(token))
+			}
+		}
+	}
+	return size
 }
 
 // decode is json.Unmarshal, but refuses fields that T does not have. The next write would drop

@@ -91,3 +91,32 @@ func TestStateTooDeepToDecode(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRawJSONTooDeepToDecode(t *testing.T) {
+	type state = map[string][]json.RawMessage
+	raw := json.RawMessage(strings.Repeat("[", 9999) + strings.Repeat("]", 9999))
+	if _, err := encodeState(&state{"a": {raw}}, shapeOf(reflect.TypeFor[state]()), false); !strings.Contains(fmt.Sprint(err), "depth") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// TestStateThatOmitsMoreAfterDecoding: that loses nothing, unlike a decoder that forgets a value.
+func TestStateThatOmitsMoreAfterDecoding(t *testing.T) {
+	type cart struct {
+		Items []string `json:",omitempty"`
+		Since time.Time
+		Cache int `json:"-"`
+	}
+	type state struct {
+		Emptied, Cached cart   `json:",omitzero"`
+		List            *[]int `json:",omitempty"`
+		Own             forgetful
+	}
+
+	for _, n := range []int{0, 7, 100} {
+		live := &state{cart{Items: []string{}}, cart{Cache: 1}, new([]int), forgetful{n}}
+		if _, err := encodeState(live, shapeOf(reflect.TypeFor[state]()), true); (err != nil) != (n != 0) {
+			t.Errorf("with %d: %v", n, err)
+		}
+	}
+}

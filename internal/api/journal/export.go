@@ -133,7 +133,7 @@ func (k keys) salvage(entries []kv.Entry) (c contents) {
 	generation := string(k) + first + "/"
 	if i := slices.IndexFunc(entries, func(e kv.Entry) bool { return e.Key == k.head() }); i >= 0 {
 		if h, err := decodeHead(entries[i].Value); err == nil {
-			generation = k.generation(h.generation)
+			generation, c.head.patches = k.generation(h.generation), h.patches
 		}
 	}
 

@@ -60,8 +60,8 @@ func (k keys) record(g uint64, n int) string {
 }
 
 const (
-	format     = 1
-	headFormat = "format=%d generation=%010d bytes=%010d crc32c=%08x"
+	plainFormat, patchFormat = 1, 2
+	headFormat               = "format=%d generation=%010d bytes=%010d crc32c=%08x"
 )
 
 // head names the current generation, and describes its snapshot. Generation 0 has none.
@@ -69,6 +69,7 @@ type head struct {
 	generation uint64
 	bytes      int
 	checksum   uint32
+	patches    bool // the records are patches, so 0.12.0 must refuse the journal
 }
 
 func headOf(generation uint64, snapshot []byte) head {
@@ -76,7 +77,18 @@ func headOf(generation uint64, snapshot []byte) head {
 	return head{generation: generation, bytes: len(snapshot), checksum: checksum}
 }
 
+// with returns the head for another snapshot, in the same format.
+func (h head) with(generation uint64, snapshot []byte) head {
+	next := headOf(generation, snapshot)
+	next.patches = h.patches
+	return next
+}
+
 func (h head) encode() []byte {
+	format := plainFormat
+	if h.patches {
+		format = patchFormat
+	}
 	return fmt.Appendf(nil, headFormat, format, h.generation, h.bytes, h.checksum)
 }
 
@@ -84,9 +96,9 @@ func decodeHead(value []byte) (h head, _ error) {
 	var found int
 	_, err := fmt.Sscanf(string(value), "format=%d generation=%d bytes=%d crc32c=%x", &found, &h.generation, &h.bytes, &h.checksum)
 
-	switch {
-	case found > format:
-		return head{}, fmt.Errorf("a later release of kith has written format %d, and this one reads %d", found, format)
+	switch h.patches = found == patchFormat; {
+	case found > patchFormat:
+		return head{}, fmt.Errorf("a later release of kith has written format %d, and this one reads %d", found, patchFormat)
 	case err != nil || !bytes.Equal(value, h.encode()):
 		return head{}, fmt.Errorf("%.80q is not the head of a journal", value)
 	}
@@ -163,7 +175,7 @@ func (k keys) parse(entries []kv.Entry) (c contents, err error) {
 	} else {
 		c.snapshot = bytes.Join(chunks, nil)
 	}
-	if got := headOf(g, c.snapshot); got != c.head {
+	if got := c.head.with(g, c.snapshot); got != c.head {
 		const text = "the snapshot has %d bytes and the checksum %08x; want %d and %08x"
 		return contents{}, unreadable(k.head(), fmt.Errorf(text, got.bytes, got.checksum, c.head.bytes, c.head.checksum))
 	}

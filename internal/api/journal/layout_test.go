@@ -81,7 +81,7 @@ func TestFormatIsWritten(t *testing.T) {
 
 	record := appendReceipts(makePatch(snapshot, []byte(`{"apple":5,"pear":2}`)), &receipt{label{900, 0xfe, "a b"}, []byte("5")})
 	ops := slices.Concat(goldenKeys.planGeneration(6, snapshot, nil, Limits{ValueBytes: 12, TxnOps: 128})...)
-	ops = append(ops, goldenKeys.setHead(headOf(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: record})
+	ops = append(ops, goldenKeys.setHead(head{patches: true}.with(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: record})
 
 	stored := entriesOf(goldenPatches(t))
 	for _, op := range ops {
@@ -106,7 +106,7 @@ func TestDamageIsReported(t *testing.T) {
 		{without("7/snapshot/0000000000"), `7/snapshot/0000000000": it is missing`},
 		{without("7/snapshot/0000000001"), "the snapshot has 12 bytes"},
 		{with(`"apple":3`, `"apple":4`), "checksum"},
-		{with("format=1", "format=2 more=1"), "a later release of kith has written format 2"},
+		{with("format=1", "format=3 more=1"), "a later release of kith has written format 3"},
 		{with("format=1", "hello"), "is not the head of a journal"},
 		{with("0000000008/", "0000000009/"), "it is not part of a journal"},
 		{with(`"N":4`, `"N":"four"`), `events/0000000000": event on line 2: json: cannot unmarshal string`},
@@ -133,7 +133,7 @@ func FuzzLoad(f *testing.F) {
 		if err != nil && !errors.Is(err, ErrUnreadable) {
 			t.Fatal(err)
 		}
-		if err == nil && l.head != headOf(l.head.generation, l.snapshot) {
+		if err == nil && l.head != l.head.with(l.head.generation, l.snapshot) {
 			t.Errorf("the head %+v is not that of %q", l.head, l.snapshot)
 		}
 	})

@@ -59,7 +59,7 @@ func (apply Apply[State, Event]) load(k keys, c contents, hangs *Hangs) (l loade
 // hasEvents reports whether the records have events instead of patches. Releases up to 0.12.0 have
 // stored events, and an import can.
 func (c contents) hasEvents() bool {
-	return len(c.records) > 0 && !slices.ContainsFunc(c.records, isPatch)
+	return len(c.records) > 0 && !c.head.patches && !slices.ContainsFunc(c.records, isPatch)
 }
 
 // replay applies the stored events to the state of their snapshot.

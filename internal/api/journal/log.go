@@ -69,10 +69,14 @@ func (l *log) isSnapshotDue() bool {
 	return isSnapshotDue(len(l.snapshot), len(l.records), l.recordBytes, cmp.Or(l.host.MinRecords, minRecords))
 }
 
-// append adds a record.
+// append adds a record with a patch. Before the first one, it writes a head that announces patches.
 func (l *log) append(record []byte) error {
-	if err := l.create(); err != nil {
-		return err
+	if next := l.head; !next.patches {
+		next.patches = true
+		if err := l.commit(l.keys.setHead(next)); err != nil {
+			return refused(err)
+		}
+		l.head = next
 	}
 
 	set := Op{Kind: OpSet, Key: l.keys.record(l.head.generation, len(l.records)), Value: record}
@@ -159,7 +163,7 @@ func (l *log) writeGeneration(snapshot []byte, records [][]byte, extra ...Op) er
 		}
 	}
 
-	next := headOf(l.head.generation+1, snapshot)
+	next := l.head.with(l.head.generation+1, snapshot)
 	if err := l.commit(slices.Concat(extra, txns[len(txns)-1], []Op{l.keys.setHead(next)})...); err != nil {
 		return err
 	}

@@ -12,8 +12,14 @@ var borrow = Op{Kind: OpGet, Key: "kith/reserve"}
 
 // store makes text the stored state, and adds receipts. It writes a record if it can, and otherwise a
 // snapshot. That has no limit on its size, and needs no room in the quota unless the state has grown.
-func (j *Journal[State, Event]) store(text []byte, added []*receipt) error {
-	if j.log.hasEvents() || !j.host.AllowsPatches() {
+// patches is the answer of Host.AllowsPatches.
+func (j *Journal[State, Event]) store(text []byte, added []*receipt, patches bool) error {
+	if !patches {
+		if err := j.amendSnapshot(text, added); !hasNoRoom(err) {
+			return err
+		}
+	}
+	if !patches || j.log.hasEvents() {
 		return j.writeSnapshot(text, added)
 	}
 
@@ -23,7 +29,7 @@ func (j *Journal[State, Event]) store(text []byte, added []*receipt) error {
 	}
 
 	if !j.crowded {
-		if err := j.log.append(record); !errors.Is(err, outcome.ErrQuota) && !errors.Is(err, outcome.ErrTooLarge) {
+		if err := j.log.append(record); !hasNoRoom(err) {
 			return err
 		}
 	}
@@ -33,6 +39,10 @@ func (j *Journal[State, Event]) store(text []byte, added []*receipt) error {
 		return j.log.append(record)
 	}
 	return err
+}
+
+func hasNoRoom(err error) bool {
+	return errors.Is(err, outcome.ErrQuota) || errors.Is(err, outcome.ErrTooLarge)
 }
 
 // writeSnapshot replaces the snapshot and the records by text, with the known and the added receipts.
@@ -87,7 +97,7 @@ func (j *Journal[State, Event]) saveReplayed() {
 	j.state, j.text = e.state, e.text
 	_ = j.log.insist(func() error { // fails only if the shard has ended
 		err := j.writeSnapshot(j.text, nil)
-		if errors.Is(err, outcome.ErrQuota) || errors.Is(err, outcome.ErrTooLarge) {
+		if hasNoRoom(err) {
 			j.snapshotFailed(err)
 			return nil
 		}

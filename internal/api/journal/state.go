@@ -23,27 +23,26 @@ type encodedState[State any] struct {
 // also checks the JSON, and returns the state that it has decoded.
 func encodeState[State any](state *State, of shape, thorough bool) (e encodedState[State], _ error) {
 	began := time.Now()
-	marshal := func(state *State) ([]byte, error) {
+	err := protect(func() error {
 		text, err := json.Marshal(state)
 		if err != nil {
-			return nil, err
-		}
-		return of.omitted.restore(reflect.ValueOf(state), text), nil
-	}
-
-	err := protect(func() (err error) {
-		if e.text, err = marshal(state); err != nil {
 			return err
 		}
-		if !thorough && !of.fragile && len(e.text) > smallState && !hasReplacement(e.text) {
-			e.state = state
+
+		e.text, e.state = of.omitted.restore(reflect.ValueOf(state), text), state
+		suspect := of.ownDecoder || hasReplacement(text) || of.deep && !json.Valid(e.text)
+		if !thorough && !suspect && len(text) > smallState {
 			return nil
 		}
 
 		e.state = new(State)
-		if err := decodeAndCompare(e.text, state, e.state, marshal); err != nil {
+		if err = decodeCopy(e.text, state, e.state); err == nil && of.ownDecoder {
+			err = checkDecoded(text, e.state)
+		}
+		if err != nil {
 			return err
 		}
+
 		if thorough || len(of.targets) > 0 {
 			e.shared = findShared(state, e.state, of)
 		}

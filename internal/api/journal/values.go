@@ -8,7 +8,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"time"
 )
 
 // step leads from a value to one of its parts: a field, an element, or the target of a pointer.
@@ -105,12 +104,11 @@ func (s step) String() string {
 
 // shape is what the stored fields of a type can contain.
 type shape struct {
-	// fragile means that JSON which was encoded from the type may fail to decode: a part decodes
-	// itself, or is recursive and can exceed the depth that encoding/json reads.
-	fragile bool
-	targets map[reflect.Type]bool // of its pointers
-	flat    map[reflect.Type]bool // see isFlat
-	omitted omittedMaps
+	ownDecoder bool                  // a part decodes itself, and so may refuse or lose what was encoded
+	deep       bool                  // the JSON can have any depth, also more than encoding/json decodes
+	targets    map[reflect.Type]bool // of its pointers
+	flat       map[reflect.Type]bool // see isFlat
+	omitted    omittedMaps
 }
 
 func shapeOf(t reflect.Type) shape {
@@ -118,7 +116,8 @@ func shapeOf(t reflect.Type) shape {
 
 	var visit func(t reflect.Type, outer []reflect.Type)
 	visit = func(t reflect.Type, outer []reflect.Type) {
-		s.fragile = s.fragile || slices.Contains(outer, t) || hasOwnDecoder(t)
+		s.ownDecoder = s.ownDecoder || hasOwnDecoder(t)
+		s.deep = s.deep || slices.Contains(outer, t) || t == reflect.TypeFor[json.RawMessage]()
 		if _, seen := s.flat[t]; seen {
 			return
 		}
@@ -147,9 +146,9 @@ func shapeOf(t reflect.Type) shape {
 	return s
 }
 
-// hasOwnDecoder reports whether t has a method for decoding. It trusts times and raw JSON.
+// hasOwnDecoder reports whether t has a method for decoding. It trusts some standard packages.
 func hasOwnDecoder(t reflect.Type) bool {
-	if t == reflect.TypeFor[time.Time]() || t == reflect.TypeFor[json.RawMessage]() {
+	if slices.Contains([]string{"encoding/json", "math/big", "net/netip", "time"}, t.PkgPath()) {
 		return false
 	}
 	p := reflect.PointerTo(t)
