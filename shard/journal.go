@@ -56,8 +56,8 @@ type Journal[State, Event any] struct {
 // after an owner's first eight writes, and for a state of up to 4 KiB. A pointer or map in two places
 // then becomes two values, which kith doctor reports, and a field with the tag `json:"-"` becomes zero.
 // An empty map stays empty, also with the tag omitempty. If a part of State has a decoding method, each
-// write decodes the state, which costs several times as much as encoding it. The types of time, math/big,
-// net/netip and encoding/json do not count.
+// write decodes the state, which costs several times as much as encoding it. time.Time, netip.Addr,
+// big.Int and json.RawMessage do not count.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math/big"
+	"net/netip"
 	"reflect"
 	"slices"
+	"time"
 )
 
 // step leads from a value to one of its parts: a field, an element, or the target of a pointer.
@@ -146,9 +149,10 @@ func shapeOf(t reflect.Type) shape {
 	return s
 }
 
-// hasOwnDecoder reports whether t has a method for decoding. It trusts some standard packages.
+// hasOwnDecoder reports whether t has a method for decoding. It trusts a few standard types.
 func hasOwnDecoder(t reflect.Type) bool {
-	if slices.Contains([]string{"encoding/json", "math/big", "net/netip", "time"}, t.PkgPath()) {
+	switch t {
+	case reflect.TypeFor[time.Time](), reflect.TypeFor[netip.Addr](), reflect.TypeFor[big.Int](), reflect.TypeFor[json.RawMessage]():
 		return false
 	}
 	p := reflect.PointerTo(t)
