@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -30,6 +31,7 @@ type fleetNode struct {
 	*Gossip
 	fleet *fleet
 	id    Greeting
+	moved atomic.Pointer[netip.AddrPort] // replaces the address in id, which still leads to it
 	cut   atomic.Bool
 	deaf  atomic.Bool // it receives no packets, but streams work
 	// lacks is the error with which its system refuses new sockets, 0 for none.
@@ -179,7 +181,7 @@ func (f *fleet) leaveAll(nodes []*fleetNode) {
 	}
 }
 
-func (n *fleetNode) Addr() netip.AddrPort { return n.id.Addr }
+func (n *fleetNode) Addr() netip.AddrPort { return *cmp.Or(n.moved.Load(), &n.id.Addr) }
 
 func (n *fleetNode) WritePacket(b []byte, to netip.AddrPort) error {
 	n.fleet.packets.Add(1)
@@ -216,7 +218,7 @@ func (n *fleetNode) Probe(ctx context.Context, name, addr string) (Greeting, err
 	if err != nil {
 		return Greeting{}, err
 	}
-	return other.id, nil
+	return Greeting{Name: name, Incarnation: other.id.Incarnation, Addr: other.Addr()}, nil
 }
 
 func (n *fleetNode) Dial(ctx context.Context, name, addr string) (net.Conn, error) {

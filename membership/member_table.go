@@ -89,7 +89,7 @@ func kindOf(previous, next Member) ChangeKind {
 		return Restarted
 	case previous.Status != next.Status || previous.Incarnation != next.Incarnation || previous.PID != next.PID ||
 		previous.Addr != next.Addr || previous.Version != next.Version || !maps.Equal(previous.Tags, next.Tags) ||
-		previous.Zone != next.Zone:
+		previous.Zone != next.Zone || previous.MessagePort != next.MessagePort:
 		return Updated
 	}
 	return 0

@@ -2,12 +2,14 @@ package membership
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/wakeup"
@@ -56,6 +58,12 @@ func (g *Gossip) SetTags(tags map[string]string) error {
 	self, _ := g.members.get(g.self.Name)
 	g.show(self)
 	return nil
+}
+
+// SetMessagePort announces a port in place of Self.MessagePort; 0 restores that one. It does not block.
+func (g *Gossip) SetMessagePort(port uint16) {
+	g.tags.messagePort.Store(uint32(port))
+	wakeup.Signal(g.tags.changed)
 }
 
 // WatchTags is [Gossip.Watch], and also reports a member as [Updated] if only its tags have changed.
@@ -107,7 +115,8 @@ func (g *Gossip) announceTags() {
 
 // ownTags are the present tags of this node. It is safe for concurrent use.
 type ownTags struct {
-	changed chan struct{} // capacity 1
+	changed     chan struct{} // capacity 1
+	messagePort atomic.Uint32 // see SetMessagePort
 
 	mu        sync.Mutex        // guards the fields below
 	tags      map[string]string // replaced, never modified
@@ -131,6 +140,10 @@ func (o *ownTags) get() map[string]string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.tags
+}
+
+func (o *ownTags) messagePortOr(initial uint16) uint16 {
+	return cmp.Or(uint16(o.messagePort.Load()), initial)
 }
 
 func (o *ownTags) setAnnounced(meta []byte) {
