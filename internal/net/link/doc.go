@@ -35,7 +35,7 @@
 // A link remembers where it has seen the members of its cluster ([AddressBook]). If a member's host
 // name does not lead to it within a quarter of a second, these addresses are tried too, so that the
 // cluster survives a DNS that is down or stale. With [Call.Follow] the same holds for an IP address,
-// after a second, if the member advertises another one.
+// after a second, if the member advertises another one or has last answered elsewhere.
 //
 // # Frames
 //

@@ -33,7 +33,7 @@ func TestFollowFromIPAddress(t *testing.T) {
 			withKnownBravo(t, func(t *testing.T, n *memnet.Network, alpha, _ *overheard) {
 				c.fault(n)
 				other := listenAs(t, n, charlieAddr, "bravo", ownCluster, 2)
-				other.Advertise(c.advertises)
+				other.Advertise(netip.AddrPortFrom(c.advertises, 8000))
 				if _, _, err := other.Dial(t.Context(), link.Call{Addr: alpha.Addr().String(), Purpose: link.Probe}); err != nil {
 					t.Fatal(err)
 				}
@@ -47,4 +47,57 @@ func TestFollowFromIPAddress(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The list is wrong about the IP address or the port of a member that has answered before.
+func TestFollowToLastAnswer(t *testing.T) {
+	for _, listed := range []string{charlieAddr.String() + ":8000", bravoAddr.String() + ":8100"} {
+		withKnownBravo(t, func(t *testing.T, _ *memnet.Network, alpha, _ *overheard) {
+			call := toBravo
+			call.Addr = listed
+			if _, _, err := alpha.Dial(t.Context(), call); err == nil {
+				t.Errorf("%s: the call of crash detection has gone elsewhere", listed)
+			}
+
+			call.Follow = true
+			if _, _, err := alpha.Dial(t.Context(), call); err != nil {
+				t.Errorf("%s: %v", listed, err)
+			}
+		})
+	}
+}
+
+func TestVisit(t *testing.T) {
+	withKnownBravo(t, func(t *testing.T, n *memnet.Network, alpha, bravo *overheard) {
+		visit := func(messagePort uint16) bool { return alpha.Visit(t.Context(), "bravo", "bravo:8000", messagePort) }
+		if visit(7000) {
+			t.Error("a visit succeeds although the message port is closed")
+		}
+
+		messages, err := n.Host(bravoAddr).Listen(t.Context(), ":7000")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer messages.Close()
+		if !visit(7000) {
+			t.Fatal("the visit fails")
+		}
+		if h := bravo.heard(); h.Host != "bravo" || h.At != bravo.Addr() || h.MessagePort != 7000 {
+			t.Errorf("the hello is %+v", h)
+		}
+
+		// A visit takes no detour, and recruits no empty node.
+		empty := listenAs(t, n, charlieAddr, "bravo", "", 0)
+		n.SetName("bravo", charlieAddr)
+		if visit(0) || empty.heard().ClusterID != "" {
+			t.Errorf("the empty node has heard %+v", empty.heard())
+		}
+	})
+}
+
+// heard returns the latest hello.
+func (o *overheard) heard() link.Hello {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.hellos[len(o.hellos)-1]
 }

@@ -27,7 +27,7 @@ func TestNoPacketGoesToPlaceholder(t *testing.T) {
 		"[2001:db8::1]:7000":    1,
 	} {
 		udp := new(packetCounter)
-		err := (&Link{udp: udp}).WritePacket([]byte("ping"), netip.MustParseAddrPort(to))
+		err := (&Link{port: port{udp: udp}}).WritePacket([]byte("ping"), netip.MustParseAddrPort(to))
 		if err != nil || udp.packets != want {
 			t.Errorf("to %s: %d packets, error %v; want %d", to, udp.packets, err, want)
 		}

@@ -28,7 +28,7 @@ func TestMemberBehindLoadBalancer(t *testing.T) {
 				t.Cleanup(func() { n.Close() })
 
 				alpha := listenAs(t, n, alphaAddr, "alpha", ownCluster, 1)
-				listenAs(t, n, balancer.Addr(), "bravo", ownCluster, 2).Advertise(own.Addr())
+				listenAs(t, n, balancer.Addr(), "bravo", ownCluster, 2).Advertise(netip.AddrPortFrom(own.Addr(), 8000))
 				listenAs(t, n, own.Addr(), "bravo", ownCluster, 2)
 				if c.unreachable {
 					n.Host(own.Addr()).PowerOff()

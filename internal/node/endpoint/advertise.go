@@ -48,18 +48,19 @@ func (c *Config) advertised() netip.Addr {
 	return ip
 }
 
-// applyAdvertise reconciles this node's entry with the configured address.
-func (e *Endpoint) applyAdvertise() error {
-	c := &e.cfg
-	if c.Advertise == "" || !peerlist.Contradicts(e.Self, c.Advertise) {
+// applyAdvertise reconciles this node's entry with the configured address. If members have called the
+// node with that setting before, the entry is what has changed. The node then starts as it did.
+func (e *Endpoint) applyAdvertise(list *peers.Peers) error {
+	switch c := &e.cfg; {
+	case !e.contradicts(e.Self):
 		return nil
-	}
-	if !c.OwnsEntry {
+	case c.OwnsEntry:
+		e.FormerHost = e.Self.Host()
+	case c.Advertise != c.Last.Advertise || len(list.Peers) == 1:
 		return fmt.Errorf("kith: Config.Advertise (--advertise) is %s, and the peers list has %s at %s: change one of them",
 			c.Advertise, e.Self.Name, e.Self.Host())
 	}
 
-	e.FormerHost = e.Self.Host()
-	peerlist.SetHost(e.Self, c.Advertise)
+	peerlist.SetHost(e.Self, e.cfg.Advertise)
 	return nil
 }

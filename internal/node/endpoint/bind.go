@@ -48,18 +48,14 @@ func (c *Config) IsControlPortFree(ctx context.Context, port uint16) bool {
 	return err == nil && socket.Close() == nil
 }
 
-// chooseBind returns the address to listen on, the zero one for all: the one that others dial may
-// not be among those of the machine (NAT).
-func (e *Endpoint) chooseBind(machine []netip.Addr) (netip.Addr, error) {
-	switch bind := e.cfg.Bind; {
-	case !bind.IsValid() && e.Self.IsLoopback():
-		return e.Advertise, nil
-	case bind.IsValid() && bind != e.Advertise && (e.Advertise.IsLoopback() || slices.Contains(machine, e.Advertise)):
-		return bind, fmt.Errorf("kith: Config.Bind (--bind) is %s, and other nodes dial %s at %s, another address of this machine: "+
+// checkDialled returns an error if other nodes would dial an address of the machine on which the node
+// does not listen. An address that the machine lacks may lead to it through NAT.
+func (e *Endpoint) checkDialled(machine []netip.Addr) error {
+	if bind := e.cfg.Bind; bind.IsValid() && bind != e.Advertise && (e.Advertise.IsLoopback() || slices.Contains(machine, e.Advertise)) {
+		return fmt.Errorf("kith: Config.Bind (--bind) is %s, and other nodes dial %s at %s, another address of this machine: "+
 			"change one of them", bind, e.Self.Name, e.Advertise)
-	default:
-		return bind, nil
 	}
+	return nil
 }
 
 // hostOf returns the text of an address, "" for the zero one.

@@ -33,30 +33,18 @@ func (e *Endpoint) IsEdited(ip netip.Addr) bool {
 	switch {
 	case e.cfg.Origin != Written || e.IsOwn(ip) || placeholder.Is(ip):
 		return false
-	case e.cfg.Edited && ip == e.listedIP(), e.late.IsValid() && ip == e.late:
+	case e.cfg.Edited && ip == e.listedIP(), ip == e.listedIP() && e.isLate():
 		return true
 	}
-	return len(e.former) > 0 && !slices.Contains(e.former, ip)
+	return len(e.cfg.Last.Own) > 0 && !slices.Contains(e.cfg.Last.Own, ip)
 }
 
-// RecallMachine takes all addresses that the machine had when it last had that of its entry. If it has got
-// no new one, it has not moved: an interface is late, such as a VPN. A written address then counts as
-// edited. It must be called before [Endpoint.Recall].
-func (e *Endpoint) RecallMachine(had []netip.Addr) {
-	listed := e.listedIP()
+// isLate reports whether the machine has had the address of the entry, and has got no new one since. It
+// has not moved then: an interface is late, such as a VPN.
+func (e *Endpoint) isLate() bool {
+	had, listed := e.cfg.Last.Machine, e.listedIP()
 	isNew := func(ip netip.Addr) bool {
 		return ip.IsGlobalUnicast() && ip.Is4() == listed.Is4() && !slices.Contains(had, ip)
 	}
-	if slices.Contains(had, listed) && !slices.ContainsFunc(e.cfg.Host.Addresses, isNew) {
-		e.late = listed
-	}
-}
-
-// WrittenIP returns the address that the node's file has recorded for it at the start, zero if there is
-// none. The file may have it at the next start too, so [Endpoint.Recall] must get it then.
-func (e *Endpoint) WrittenIP() netip.Addr {
-	if e.cfg.Origin != Written || !e.IsMovable() {
-		return netip.Addr{}
-	}
-	return e.listedIP()
+	return slices.Contains(had, listed) && !slices.ContainsFunc(e.cfg.Host.Addresses, isNew)
 }

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -13,33 +14,52 @@ var entryChanged = kind{"entry-changed", problem, aboutNodes, unhealthy}
 // changedAdvice replaces recoverAdvice while changed entries explain the missing voters.
 const changedAdvice = "first check the entries that have changed in the peers list"
 
-// OwnEntry is what members have found out about the IP address in the node's entry.
+// OwnEntry is what members have found out about the address in the node's entry.
 type OwnEntry struct {
-	Untried    bool       // it is new, and they are about to try it
-	Unreached  netip.Addr // the address, if they do not reach the node there
-	Configured bool       // Config.Bind or Config.Advertise is set
+	Untried bool // it is new, and they are about to try it
+	// Host is the entry's host if they do not reach the node there, or if Advertise is set.
+	Host string
+	// ControlPort and MessagePort are set with Host if the node advertises other ports.
+	ControlPort, MessagePort uint16
+	Advertise                string // Config.Advertise, if it contradicts the entry
+	Configured               bool   // Config.Bind or Config.Advertise is set
 }
 
 // isDoubtful reports whether a restart could give the node an address that does not work.
-func (e OwnEntry) isDoubtful() bool { return e.Untried || e.Unreached.IsValid() }
+func (e OwnEntry) isDoubtful() bool { return e.Untried || e.Host != "" }
 
-// unreachedEntry adds that members do not reach the node at its address in the list.
-func (d *diagnosis) unreachedEntry(n *Node) {
+// isUnreachable reports whether the node advertises its entry, and members do not reach it there.
+func (n *Node) isUnreachable() bool {
+	ip, err := netip.ParseAddr(n.List.Entry.Host)
+	return err == nil && ip == n.Status.ControlAddr.Addr() && n.List.Entry.ControlPort == 0 && n.List.Entry.Advertise == ""
+}
+
+// wrongEntry adds that the node does not work at its address in the list.
+func (d *diagnosis) wrongEntry(n *Node) {
+	const stays = "members cannot reach %s at %s, its address in the peers list, so it stays at %s"
+	const remedy = ": correct that entry; if the address is right, %s"
 	s, entry := &n.Status, n.List.Entry
-	listed := netip.AddrPortFrom(entry.Unreached, s.ControlAddr.Port())
-	if listed == s.ControlAddr {
-		d.add(addressWrong, s.Name, "members cannot reach %s at %s, its address in the peers list", s.Name, listed).
-			remedy(": correct that entry, or allow TCP and UDP to its ports in the firewall")
-		return
-	}
 
 	ifRight := "make the machine reachable there"
-	if entry.Configured {
+	switch _, notIP := netip.ParseAddr(entry.Host); {
+	case entry.Advertise != "":
+		d.add(addressWrong, s.Name, "the peers list has %s at %s, but Config.Advertise keeps it at %s", s.Name, entry.Host, entry.Advertise).
+			remedy(remedy, "stop the node, and change Config.Advertise as well")
+		return
+	case entry.ControlPort != 0:
+		listed := fmt.Sprintf("%s with the ports %d and %d", entry.Host, entry.MessagePort, entry.ControlPort)
+		d.add(addressWrong, s.Name, stays, s.Name, listed, s.ControlAddr).remedy(remedy, "allow TCP and UDP to those ports in the firewall")
+		return
+	case n.isUnreachable():
+		d.add(addressWrong, s.Name, "members cannot reach %s at %s, its address in the peers list", s.Name, s.ControlAddr).
+			remedy(": correct that entry, or allow TCP and UDP to its ports in the firewall")
+		return
+	case notIP != nil:
+		ifRight = "correct its record in DNS"
+	case entry.Configured:
 		ifRight = "stop the node, and change Config.Bind or Config.Advertise as well"
 	}
-	d.add(addressWrong, s.Name, "members cannot reach %s at %s, its address in the peers list, so it stays at %s",
-		s.Name, entry.Unreached, s.ControlAddr.Addr()).
-		remedy(": correct that entry; if the address is right, %s", ifRight)
+	d.add(addressWrong, s.Name, stays, s.Name, entry.Host, s.ControlAddr.Addr()).remedy(remedy, ifRight)
 }
 
 // changedEntries adds that changed entries explain the lack of a majority.
@@ -69,7 +89,7 @@ func (n *Node) changedVoters() (changed []string) {
 		}
 	}
 
-	if n.List.Entry.Unreached == n.Status.ControlAddr.Addr() && n.List.Entry.Unreached.IsValid() {
+	if n.isUnreachable() {
 		return append(changed, n.Status.Name) // it gets no answers to its packets, so any peer can look lost
 	}
 	if 2*lost >= total || 2*(lost+len(changed)) < total {

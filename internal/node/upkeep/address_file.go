@@ -8,41 +8,28 @@ import (
 	"io"
 	"net/netip"
 	"path/filepath"
-	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
 )
 
 const (
-	// addressFileName is that of the AddressFile in a state directory.
+	// addressFileName is the name of the AddressFile in a state directory.
 	addressFileName = "addresses.json"
-	// maxOwnAddresses is how many addresses of this node the file has. A cache can be several moves
-	// behind.
-	maxOwnAddresses = 4
 	// savePause is how long changes are collected, and saveRetry the time after a failed one.
 	savePause = time.Second
 	saveRetry = 10 * time.Second
 )
 
 // AddressFile has the addresses at which the nodes have run, for a start at which DNS is down or stale,
-// or the list is wrong. They are hints, and the node can do without them. A node whose IP address
-// follows its machine also notes that address, to distinguish a move from NAT and from an edit.
+// or the list is wrong. They are hints, and the node can do without them.
 type AddressFile struct {
-	// Own are the addresses of its machine that this node has advertised, the latest first.
-	Own []netip.Addr `json:"own,omitempty"`
-	// Machine are all addresses that the machine had together with the first of Own.
-	Machine []netip.Addr `json:"machine,omitempty"`
+	endpoint.Memory
 	// Peers are the control addresses of the other nodes that have host names, by name.
 	Peers map[string]netip.AddrPort `json:"peers,omitempty"`
-
-	// Confirmed is the control address at which members have last reached this node, if its list states
-	// an IP address. Answered has those at which its peers have last answered, by name. Releases before
-	// 0.12.0 ignore and drop both.
-	Confirmed netip.AddrPort            `json:"confirmed,omitzero"`
-	Answered  map[string]netip.AddrPort `json:"answered,omitempty"`
 
 	fs   disk.FS
 	path string // "" without a state directory
@@ -67,15 +54,6 @@ func LoadAddressFile(fs disk.FS, dir string) AddressFile {
 		return empty
 	}
 	return loaded
-}
-
-// LastConfirmed returns Confirmed or, for a node that has had no stated IP address, the first of Own with
-// this control port. It is zero if there is neither.
-func (f AddressFile) LastConfirmed(port uint16) netip.AddrPort {
-	if f.Confirmed.IsValid() || len(f.Own) == 0 {
-		return f.Confirmed
-	}
-	return netip.AddrPortFrom(f.Own[0], port)
 }
 
 func (f AddressFile) encode() []byte {
@@ -117,7 +95,7 @@ func (n Node) saveAddresses(ctx context.Context) {
 // save writes the present addresses if they differ from saved, and reports whether the file has them.
 func (n Node) save(saved *AddressFile) bool {
 	next := *saved
-	next.Confirmed = n.Endpoint.Confirmed()
+	next.Memory = n.Endpoint.Remember(saved.Memory)
 	next.Peers, next.Answered = make(map[string]netip.AddrPort), make(map[string]netip.AddrPort)
 	for _, p := range n.List.Get().Peers {
 		if addr := n.Link.Addresses().Latest(p.Name); addr.IsValid() && hasHostName(p) {
@@ -128,11 +106,6 @@ func (n Node) save(saved *AddressFile) bool {
 		if addr.IsValid() && !addr.Addr().IsLoopback() && n.Endpoint.IsStated() {
 			next.Answered[p.Name] = addr
 		}
-	}
-
-	if own := n.Link.Addr().Addr(); (hasHostName(n.Endpoint.Self) || n.Endpoint.IsMovable()) && n.Endpoint.IsOwn(own) {
-		next.Own = withLatest(withLatest(saved.Own, n.Endpoint.WrittenIP()), own)
-		next.Machine = n.Endpoint.OwnAddresses()
 	}
 
 	text := next.encode()
@@ -146,15 +119,6 @@ func (n Node) save(saved *AddressFile) bool {
 
 	*saved = next
 	return true
-}
-
-// withLatest returns AddressFile.Own with ip in front, unless that is zero. It does not change own.
-func withLatest(own []netip.Addr, ip netip.Addr) []netip.Addr {
-	if !ip.IsValid() {
-		return own
-	}
-	former := slices.DeleteFunc(slices.Clone(own), func(other netip.Addr) bool { return other == ip })
-	return slices.Insert(former[:min(len(former), maxOwnAddresses-1)], 0, ip)
 }
 
 // hasHostName reports whether a peer is found through DNS.

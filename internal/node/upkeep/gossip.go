@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/membership"
 )
 
@@ -28,6 +29,7 @@ func (n Node) watchGossip(ctx context.Context) {
 
 		if len(view.Changes) == 0 || view.Skipped > 0 {
 			n.rememberAll(view.Members)
+			wakeup.Signal(n.peersChanged)
 		}
 
 		for _, c := range view.Changes {
@@ -37,6 +39,7 @@ func (n Node) watchGossip(ctx context.Context) {
 				observers.Add(c)
 			default:
 				gossip.Record(n.Timeline, c)
+				wakeup.Signal(n.peersChanged)
 				if m.Status == membership.StatusAlive {
 					n.Link.Addresses().Add(m.Name, m.Addr)
 					n.Raft.Reconnect(m.Name)

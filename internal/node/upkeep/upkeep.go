@@ -17,7 +17,7 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-// Node has the parts of a node that has started. All fields are required.
+// Node has the parts of a node that has started. All fields but KeepPorts are required.
 type Node struct {
 	Endpoint *endpoint.Endpoint
 	Link     *link.Link
@@ -31,12 +31,15 @@ type Node struct {
 	Network link.Network
 	// Addresses is the file as the node has found it at its start.
 	Addresses AddressFile
+	// KeepPorts keeps the node's former ports open, because members would take a refusal there for a crash.
+	KeepPorts bool
 	// DNS receives the results of lookups.
 	DNS *DNSHealth
 	// Strangers receives the nodes with which gossip is to exchange all members; see gossip.Transport.
 	Strangers chan<- membership.Greeting
 
 	addressChanged chan struct{} // capacity 1: this node advertises another address, or members have confirmed one
+	peersChanged   chan struct{} // capacity 1: the list has changed, or what gossip says about a peer
 }
 
 // Run blocks until ctx has ended, and with it all work that Run has started.
@@ -44,7 +47,7 @@ func (n Node) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 
-	n.addressChanged = make(chan struct{}, 1)
+	n.addressChanged, n.peersChanged = make(chan struct{}, 1), make(chan struct{}, 1)
 	wg.Go(func() { n.saveAddresses(ctx) })
 	wg.Go(func() { n.watchDNS(ctx) })
 	wg.Go(func() { n.Router.Run(ctx) })

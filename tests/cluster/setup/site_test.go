@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -42,11 +43,11 @@ type site struct {
 	right  *peers.Peers
 	served atomic.Pointer[peers.Peers]
 
-	configure   func(*kith.Config) // may be nil
-	routed      sync.Map           // by the name of a machine
-	blockedPort atomic.Uint32      // all firewalls drop what is sent there
-	rejects     atomic.Bool        // a dial to a wrong address fails at once, instead of getting no answer
-	silent      netip.Addr         // a host that never answers
+	configure func(*kith.Config) // may be nil
+	routed    sync.Map           // by the name of a machine
+	blocked   sync.Map           // by port: all firewalls drop what other machines send there
+	rejects   atomic.Bool        // a dial to a wrong address fails at once, instead of getting no answer
+	silent    netip.Addr         // a host that never answers
 }
 
 // withSite runs fn when the voters have served for some seconds.
@@ -62,6 +63,10 @@ func withSite(t *testing.T, source listSource, seed uint64, fn func(*site)) {
 		s.Cluster, s.t, s.right, s.silent = c, t, c.Peers(), sim.SilentAddr(c, 1)
 		for _, p := range s.right.Peers {
 			p.Port, p.ControlPort = 6000, 0
+		}
+
+		for _, name := range trio {
+			c.Network().SetName(staleName(name), s.silent)
 		}
 
 		s.publish(s.right, trio...)
@@ -89,6 +94,8 @@ const docker0 = "172.17.0.1"
 func machineNumber(name string) int    { return slices.Index(trio, name) + 1 }
 func secondAddress(name string) string { return fmt.Sprint("10.1.0.", machineNumber(name)) }
 func typo(name string) string          { return fmt.Sprint("10.0.0.10", machineNumber(name)) }
+func unknownName(name string) string   { return name + ".unknown.test" }
+func staleName(name string) string     { return name + ".stale.test" }
 func loopback(string) string           { return "127.0.1.1" }
 
 func (s *site) file(name string) string { return filepath.Join(s.dir, name+".json") }
@@ -97,7 +104,16 @@ func (s *site) file(name string) string { return filepath.Join(s.dir, name+".jso
 func (s *site) listWith(address func(name string) string, names ...string) *peers.Peers {
 	list := s.right.Clone()
 	for _, name := range names {
-		sim.NoError(list.Get(name)).IPAddr = address(name)
+		peerlist.SetHost(sim.NoError(list.Get(name)), address(name))
+	}
+	return list
+}
+
+// listWithPorts returns the right list with other ports for all peers.
+func (s *site) listWithPorts(message, control uint16) *peers.Peers {
+	list := s.right.Clone()
+	for _, p := range list.Peers {
+		p.Port, p.ControlPort = message, control
 	}
 	return list
 }
@@ -155,7 +171,7 @@ func (s *site) awaitAddresses(list *peers.Peers) {
 		for _, p := range list.Peers {
 			s.Await(fmt.Sprintf("%s sees %s at %s", node.Name(), p.Name, p.Host()), func() bool {
 				m := sim.FindMember(node, p.Name)
-				return m.Status == membership.StatusAlive && !m.Unreachable && m.Addr.String() == p.ControlEndpoint()
+				return m.Status == membership.StatusAlive && !m.Unreachable && m.Addr.String() == p.ControlEndpoint() && m.MessagePort == p.Port
 			})
 		}
 	}
@@ -214,6 +230,27 @@ func (s *site) route(names ...string) {
 	}
 }
 
+// block makes all firewalls drop these ports.
+func (s *site) block(ports ...uint16) {
+	for _, port := range ports {
+		s.blocked.Store(port, true)
+	}
+}
+
+func (s *site) isBlocked(to netip.AddrPort) bool {
+	_, blocked := s.blocked.Load(to.Port())
+	return blocked && !to.Addr().IsLoopback()
+}
+
+// listens reports whether a machine accepts connections from another one on a port.
+func (s *site) listens(name string, port uint16) bool {
+	conn, err := s.Network().Host(s.silent.Next()).Dial(s.t.Context(), netip.AddrPortFrom(s.Addr(name), port).String())
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
 // siteNetwork is the network as one machine of a site sees it.
 type siteNetwork struct {
 	kith.Network
@@ -231,7 +268,7 @@ func (n siteNetwork) lead(address string) string {
 	ip := to.Addr()
 	_, routed := n.site.routed.Load(n.name)
 	switch {
-	case uint32(to.Port()) == n.site.blockedPort.Load():
+	case n.site.isBlocked(to):
 		ip = n.site.silent
 	case ip.String() == docker0:
 		ip = n.Network.(*memnet.Host).Addr()

@@ -1,0 +1,145 @@
+package upkeep
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+)
+
+// A node learns from its callers whether its entry works (S23). Connections last, so it might wait for
+// a call for ever. Therefore a few members visit each node whose entry may not be where it runs.
+
+const (
+	// maxVisitors is the usual maximum of voters.
+	maxVisitors = 5
+	// visitFeature is the first feature level whose nodes make and understand visits.
+	visitFeature = 7
+	// visitTimeout limits a visit, and visitPause is the time between two rounds of visits.
+	visitTimeout = 3 * time.Second
+	visitPause   = 2 * time.Second
+)
+
+// livePeer is a peer that takes part in visits.
+type livePeer struct {
+	*peers.Peer
+	seen     membership.Member
+	isMember bool
+}
+
+// livePeers returns the peers that take part in visits, in an order that all nodes agree on.
+func (n Node) livePeers(list *peers.Peers) (live []livePeer) {
+	if self, _ := n.Gossip.Member(n.Endpoint.Self.Name); self.Observer {
+		return nil
+	}
+
+	members := n.Raft.Status().Members
+	for _, p := range list.Sorted() {
+		if m, _ := n.Gossip.Member(p.Name); m.Status == membership.StatusAlive && m.Feature >= visitFeature {
+			isMember := slices.ContainsFunc(members, func(m kithtype.ConsensusMember) bool { return m.Name == p.Name })
+			live = append(live, livePeer{p, m, isMember})
+		}
+	}
+	return live
+}
+
+// visitorsOf returns the members that visit the peer with this name.
+func visitorsOf(live []livePeer, name string) (visitors []string) {
+	if !slices.ContainsFunc(live, func(p livePeer) bool { return p.Name == name && p.isMember }) {
+		return nil
+	}
+
+	for _, p := range live {
+		if p.Name != name && p.isMember && len(visitors) < maxVisitors {
+			visitors = append(visitors, p.Name)
+		}
+	}
+	return visitors
+}
+
+// visit has the arguments of link.Link.Visit, and the run of the node that gets it.
+type visit struct {
+	name, addr  string
+	messagePort uint16
+	incarnation membership.Incarnation
+	once        bool // one success is enough; the others repeat until the node has moved
+}
+
+// visits returns the visits that a peer needs.
+func (p livePeer) visits() (all []visit) {
+	v := visit{name: p.Name, incarnation: p.seen.Incarnation}
+	if p.Control() != p.seen.Addr.Port() || p.seen.MessagePort != 0 && p.Port != p.seen.MessagePort {
+		ports := v
+		if ports.addr = p.ControlEndpoint(); p.seen.MessagePort != 0 {
+			ports.messagePort = p.Port
+		}
+		all = append(all, ports)
+	}
+
+	// The node may not listen on the listed ports before it restarts.
+	v.addr = net.JoinHostPort(p.Host(), strconv.Itoa(int(p.seen.Addr.Port())))
+	switch ip, err := netip.ParseAddr(p.Host()); {
+	case err != nil: // a name can have several addresses, so the advertised one gets a visit too
+		v.once = true
+		all = append(all, v)
+		v.addr = p.seen.Addr.String()
+		return append(all, v)
+	case ip.Unmap() != p.seen.Addr.Addr():
+		return append(all, v)
+	}
+	return all
+}
+
+// visitPeers makes this node's visits, until ctx ends. It looks for new ones after a value on changed.
+func (n Node) visitPeers(ctx context.Context, changed <-chan struct{}) {
+	var done map[visit]bool
+	for {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+
+		for again := true; again; again = again && wakeup.Sleep(ctx, visitPause) {
+			done, again = n.visitAll(ctx, done)
+		}
+	}
+}
+
+// visitAll makes one round of visits, except those that are done. It returns the visits that are done
+// now, and whether there are others.
+func (n Node) visitAll(ctx context.Context, before map[visit]bool) (done map[visit]bool, again bool) {
+	var all []visit
+	live := n.livePeers(n.List.Get())
+	for _, p := range live {
+		if visits := p.visits(); len(visits) > 0 && slices.Contains(visitorsOf(live, p.Name), n.Endpoint.Self.Name) {
+			all = append(all, visits...)
+		}
+	}
+
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, visitTimeout, 2*late.Handshake)
+	defer cancel()
+	results := make([]bool, len(all))
+	var visiting sync.WaitGroup
+	for i, v := range all {
+		if results[i] = before[v]; !results[i] {
+			visiting.Go(func() { results[i] = n.Link.Visit(ctx, v.name, v.addr, v.messagePort) && v.once })
+		}
+	}
+	visiting.Wait()
+
+	done = make(map[visit]bool)
+	for i, v := range all {
+		done[v] = results[i]
+	}
+	return done, slices.Contains(results, false)
+}
