@@ -42,6 +42,7 @@ func (e *Endpoint) FormerPort() uint16 {
 
 // Listening takes the address that the control port advertises, and the message port, which is 0 if the
 // node has none. It opens the former message port, which the caller must serve with [Endpoint.Relay].
+// It blocks for a second at most.
 func (e *Endpoint) Listening(ctx context.Context, control netip.AddrPort, messagePort uint16) {
 	// The system has chosen the ports of a standalone node, and perhaps of an observer.
 	if e.Self.Control() == 0 {
@@ -50,7 +51,10 @@ func (e *Endpoint) Listening(ctx context.Context, control netip.AddrPort, messag
 	e.Self.Port = cmp.Or(e.Self.Port, messagePort)
 
 	t, start := &e.tracker, Address{control, e.Self.Port}
-	if former := t.former.MessagePort; messagePort != 0 && former != 0 && former != messagePort {
+
+	// An engine need not use sockets, and then no relay can reach it.
+	former := t.former.MessagePort
+	if messagePort != 0 && former != 0 && former != messagePort && e.anyListens(ctx, []netip.AddrPort{e.localMessagePort()}) {
 		listener, err := e.cfg.Network.Listen(ctx, net.JoinHostPort(hostOf(e.bound), strconv.Itoa(int(former))))
 		if err != nil {
 			e.cfg.Log.Info("cannot keep the former message port", "error", err)
@@ -88,8 +92,7 @@ func (e *Endpoint) Relay(ctx context.Context) {
 
 func (e *Endpoint) relayConn(ctx context.Context, outer net.Conn) {
 	defer outer.Close()
-	local := cmp.Or(e.bound, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
-	inner, err := e.cfg.Network.Dial(ctx, netip.AddrPortFrom(local, e.Self.Port).String())
+	inner, err := e.cfg.Network.Dial(ctx, e.localMessagePort().String())
 	if err != nil {
 		return
 	}
@@ -103,6 +106,11 @@ func (e *Endpoint) relayConn(ctx context.Context, outer net.Conn) {
 	io.Copy(outer, inner)
 	outer.Close()
 	sending.Wait()
+}
+
+// localMessagePort returns where this process reaches its message engine.
+func (e *Endpoint) localMessagePort() netip.AddrPort {
+	return netip.AddrPortFrom(cmp.Or(e.bound, netip.AddrFrom4([4]byte{127, 0, 0, 1})), e.Self.Port)
 }
 
 // HasFormerPorts reports whether the node listens on a port of its last run that its entry did not have

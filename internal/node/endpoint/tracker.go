@@ -41,6 +41,7 @@ type tracker struct {
 	current   Address
 	former    Address            // see situation
 	confirmed Address            // the latest advertised address at which a call has arrived
+	machine   []netip.Addr       // see OwnAddresses
 	calls     map[call]time.Time // when each has last arrived
 	hosts     map[string]bool    // the names by which the node has been called
 	tried     entry              // the entry of the last round
@@ -87,7 +88,7 @@ func (e *Endpoint) Advertised() Address {
 // Moved notes that the node advertises another address. It must not overlap with Next.
 func (e *Endpoint) Moved(to Address) {
 	t := &e.tracker
-	t.had = slices.Contains(e.PresentAddresses(), to.Control.Addr())
+	t.had = slices.Contains(e.presentAddresses(), to.Control.Addr())
 	t.has = t.had
 
 	t.mu.Lock()
@@ -110,34 +111,18 @@ type Step struct {
 // Next chooses the address to advertise. visitors are the live members that call this node at its entry,
 // and source is [link.Link.Source]. Next may wait for DNS, and must not be called concurrently.
 func (e *Endpoint) Next(ctx context.Context, list *peers.Peers, visitors []string, source netip.Addr) Step {
-	t, now := &e.tracker, time.Now()
-	s := situation{visitors: visitors, own: e.PresentAddresses(), source: source, stated: e.IsStated(), pinned: e.isPinned()}
+	s := situation{visitors: visitors, own: e.presentAddresses(), source: source, stated: e.IsStated(), pinned: e.isPinned()}
 	patience := late.From(ctx).Allow(callTime, late.Question)
 
+	t := &e.tracker
 	t.mu.Lock()
-	s.current, s.former, s.entry = t.current, t.former, e.entryIn(list)
-	has := len(s.own) == 0 && t.has || slices.Contains(s.own, s.current.Control.Addr())
-	maps.DeleteFunc(t.calls, func(c call, last time.Time) bool {
-		if c.at != s.current.Control {
-			return now.Sub(last) > callTime
-		}
-		_, unlisted := list.Get(c.from)
-		return !has && (t.has || t.had && c.assumed) || c.from != "" && unlisted != nil
-	})
-	s.calls = slices.SortedFunc(maps.Keys(t.calls), func(a, b call) int { return a.at.Compare(b.at) })
-	s.lost, t.had, t.has = t.had && !has, t.had || has, has
-
+	s.entry = e.entryIn(list)
+	t.describe(&s, list)
+	settled := t.judgeEntry(s, patience)
 	step := Step{Lost: s.lost, Wait: machinePause}
 	if t.confirmed != s.current && s.isCalled() && !s.current.Control.Addr().IsLoopback() {
 		t.confirmed, step.Confirms = s.current, true
 	}
-	accepted := s.listed() == s.current && s.isCalled() && (s.entry.host == "" || t.hosts[s.entry.host])
-	if accepted || len(visitors) == 0 {
-		t.deadline = time.Time{}
-	} else if t.deadline.IsZero() || t.tried != s.entry {
-		t.deadline = now.Add(patience)
-	}
-	t.tried = s.entry
 	t.mu.Unlock()
 
 	if e.provisional && !s.isCalled() {
@@ -145,16 +130,67 @@ func (e *Endpoint) Next(ctx context.Context, list *peers.Peers, visitors []strin
 	}
 	next, certain := s.choose()
 	if step.Address = next; next != t.wanted {
-		t.wanted, t.due = next, now.Add(settleTime)
+		t.wanted, t.due = next, time.Now().Add(settleTime)
 	}
 
 	switch wait := time.Until(t.due); {
 	case next != s.current && !certain && wait > 0:
 		step.Address, step.Wait = s.current, wait
-	case accepted && (s.pinned || s.stated && s.entry.host == ""): // the machine's addresses do not matter
+	case settled && (s.pinned || s.stated && s.entry.host == ""): // the machine's addresses do not matter
 		step.Wait = 0
 	}
 	return step
+}
+
+// describe completes s, which has the machine's addresses. It forgets the calls that no longer count. mu is held.
+func (t *tracker) describe(s *situation, list *peers.Peers) {
+	has := slices.Contains(s.own, t.current.Control.Addr()) || len(s.own) == 0 && t.has
+	s.current, s.former, s.lost = t.current, t.former, t.had && !has
+	justLost := s.lost && t.has
+	if t.had, t.has = t.had || has, has; s.lost && len(s.own) > 0 {
+		t.machine = s.own
+	}
+
+	maps.DeleteFunc(t.calls, func(c call, last time.Time) bool {
+		if c.at != t.current.Control {
+			return time.Since(last) > callTime
+		}
+		_, unlisted := list.Get(c.from)
+		return justLost || s.lost && c.assumed || c.from != "" && unlisted != nil
+	})
+	s.calls = slices.SortedFunc(maps.Keys(t.calls), func(a, b call) int { return a.at.Compare(b.at) })
+}
+
+// judgeEntry gives the visitors some time, unless they have called the node at its entry. It reports
+// whether the node is at its entry, and awaits no call. mu is held.
+func (t *tracker) judgeEntry(s situation, patience time.Duration) (settled bool) {
+	accepted := s.listed() == s.current && s.isCalled() && (s.entry.host == "" || t.hosts[s.entry.host])
+	if accepted || len(s.visitors) == 0 {
+		t.deadline = time.Time{}
+	} else if t.deadline.IsZero() || t.tried != s.entry {
+		t.deadline = time.Now().Add(patience)
+	}
+
+	t.tried = s.entry
+	return s.listed() == s.current && t.deadline.IsZero()
+}
+
+// leadsHere reports whether a call by a host name has arrived at the advertised address. mu is held.
+func (t *tracker) leadsHere(host string) bool {
+	for c := range t.calls {
+		if c.host == host && c.at == t.current.Control {
+			return true
+		}
+	}
+	return false
+}
+
+// presentAddresses returns the addresses on which the node listens now, none if they are unknown.
+func (e *Endpoint) presentAddresses() []netip.Addr {
+	if e.cfg.Bind.IsValid() {
+		return e.cfg.Host.Addresses
+	}
+	return e.cfg.Host.PresentAddresses(e.cfg.Network)
 }
 
 // isPinned reports whether the settings leave the node no choice of its IP address.

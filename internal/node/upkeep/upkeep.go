@@ -1,5 +1,5 @@
 // Package upkeep keeps the parts of a running node in step: it passes on what gossip reports, keeps
-// the node's address correct, saves its peers' addresses, watches DNS, finds observers that have died
+// the node's address correct, visits changed entries, saves its peers' addresses, watches DNS, finds observers that have died
 // or that gossip has missed, and deletes the drain marks of nodes that are gone.
 package upkeep
 
@@ -17,7 +17,7 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-// Node has the parts of a node that has started. All fields but KeepPorts are required.
+// Node has the parts of a node that has started. All fields are required.
 type Node struct {
 	Endpoint *endpoint.Endpoint
 	Link     *link.Link
@@ -31,8 +31,8 @@ type Node struct {
 	Network link.Network
 	// Addresses is the file as the node has found it at its start.
 	Addresses AddressFile
-	// KeepPorts keeps the node's former ports open, because members would take a refusal there for a crash.
-	KeepPorts bool
+	// KeepFormerPorts keeps the node's former ports open, because members would take a refusal there for a crash.
+	KeepFormerPorts bool
 	// DNS receives the results of lookups.
 	DNS *DNSHealth
 	// Strangers receives the nodes with which gossip is to exchange all members; see gossip.Transport.

@@ -77,11 +77,11 @@ type visit struct {
 // visits returns the visits that a peer needs.
 func (p livePeer) visits() (all []visit) {
 	v := visit{name: p.Name, incarnation: p.seen.Incarnation}
-	if p.Control() != p.seen.Addr.Port() || p.seen.MessagePort != 0 && p.Port != p.seen.MessagePort {
-		ports := v
-		if ports.addr = p.ControlEndpoint(); p.seen.MessagePort != 0 {
-			ports.messagePort = p.Port
-		}
+	ports := v
+	if ports.addr = p.ControlEndpoint(); p.seen.MessagePort != 0 && p.seen.MessagePort != p.Port {
+		ports.messagePort = p.Port
+	}
+	if ports.messagePort != 0 || p.Control() != p.seen.Addr.Port() {
 		all = append(all, ports)
 	}
 

@@ -59,3 +59,25 @@ func TestClonedDisk(t *testing.T) {
 		})
 	}
 }
+
+// A machine is cloned with its disk, its name and its list, and the copy boots first. The list leads
+// to the original, so members do not follow the calls of the copy (S23).
+func TestCloneWithSameList(t *testing.T) {
+	long.Test(t)
+	withSites(t, func(t *testing.T, c *kithtest.Cluster) {
+		s := newSite(t, c, 1, 2, 3)
+		s.form(t, "production")
+		time.Sleep(5 * time.Second)
+		s.kill("charlie")
+
+		original, twin := s.machines["charlie"], sim.NewNewcomer(t, c, 9)
+		twin.Disk, twin.Config = original.Disk.Clone(), original.Config
+		copied := sim.NoError(twin.TryStart(t.Context(), t))
+		if _, err := copied.KV().Set(sim.WithTimeout(t, 20*time.Second), "by", nil); err == nil {
+			t.Error("the copy writes")
+		}
+
+		c.Network().Host(original.Addr).Start()
+		sim.MustSet(t, original.Start(t), "by", "the original")
+	})
+}
