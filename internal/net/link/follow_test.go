@@ -101,3 +101,22 @@ func (o *overheard) heard() link.Hello {
 	defer o.mu.Unlock()
 	return o.hellos[len(o.hellos)-1]
 }
+
+// bravo is down, and listed where it has never answered. Its clone advertises that address.
+func TestNewEntryLeadsToNoClone(t *testing.T) {
+	withKnownBravo(t, func(t *testing.T, n *memnet.Network, alpha, _ *overheard) {
+		n.Host(bravoAddr).Kill()
+		listed := netip.MustParseAddrPort("10.0.0.99:8000")
+		clone := listenAs(t, n, charlieAddr, "bravo", ownCluster, 2)
+		clone.Advertise(listed)
+		if _, _, err := clone.Dial(t.Context(), link.Call{Addr: alpha.Addr().String(), Purpose: link.Probe}); err != nil {
+			t.Fatal(err)
+		}
+
+		call := toBravo
+		call.Addr, call.Follow = listed.String(), true
+		if _, _, err := alpha.Dial(t.Context(), call); err == nil {
+			t.Error("the call has reached the clone")
+		}
+	})
+}

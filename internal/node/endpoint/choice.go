@@ -118,7 +118,7 @@ func (s situation) usesEntry(c call) bool {
 	if e.MessagePort != s.current.MessagePort && e.MessagePort != c.messagePort && len(s.visitors) > 0 {
 		return false
 	}
-	return c.at == e.Control || e.host != "" && c.host == e.host && c.at.Port() == e.Control.Port()
+	return c.at == e.Control || e.host != "" && (c.host == e.host || c.assumed) && c.at.Port() == e.Control.Port()
 }
 
 // isShutOut reports whether a call is from a visitor that was away when the node moved to its entry,
@@ -138,11 +138,12 @@ func (s situation) addressOf(c call) (_ Address, ok bool) {
 	}
 
 	switch {
-	case c.at.Port() != ports.Control.Port() || !ip.IsGlobalUnicast():
+	case c.assumed || c.at.Port() != ports.Control.Port() || !ip.IsGlobalUnicast():
 	case s.pinned:
 		ok = ip == s.current.Control.Addr()
 	default:
-		ok = slices.Contains(s.own, ip) || ip == s.former.Control.Addr() && !s.lost || c.host != "" && c.host == s.entry.host
+		byName := c.from != "" && c.host != "" && c.host == s.entry.host
+		ok = byName || slices.Contains(s.own, ip) || ip == s.former.Control.Addr() && !s.lost
 	}
 	return ports.withIP(ip), ok
 }

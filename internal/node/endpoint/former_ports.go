@@ -29,6 +29,30 @@ func (e *Endpoint) isListedPort(list *peers.Peers, port uint16) bool {
 	})
 }
 
+// checkNewPorts puts the former ports into Self if a new one cannot be opened. Otherwise one mistake in
+// the list would stop each node at its next start.
+func (e *Endpoint) checkNewPorts(ctx context.Context) {
+	former := e.tracker.former
+	for _, ports := range [][2]uint16{{e.Self.Control(), former.Control.Port()}, {e.Self.Port, former.MessagePort}} {
+		if ports[0] == ports[1] {
+			continue
+		}
+
+		listener, err := e.listen(ctx, ports[0])
+		if err != nil {
+			e.cfg.Log.Warn("cannot open a port of this node's entry: keeping the former ports", "error", err)
+			e.portsErr, e.Self.Port, e.Self.ControlPort = err, former.MessagePort, former.Control.Port()
+			e.bindTo(e.bound)
+			return
+		}
+		listener.Close()
+	}
+}
+
+func (e *Endpoint) listen(ctx context.Context, port uint16) (net.Listener, error) {
+	return e.cfg.Network.Listen(ctx, net.JoinHostPort(hostOf(e.bound), strconv.Itoa(int(port))))
+}
+
 // FormerPort returns link.Config.FormerPort. It must be called before Listening.
 func (e *Endpoint) FormerPort() uint16 {
 	e.tracker.mu.Lock()
@@ -48,14 +72,14 @@ func (e *Endpoint) Listening(ctx context.Context, control netip.AddrPort, messag
 	if e.Self.Control() == 0 {
 		e.Self.ControlPort = control.Port()
 	}
-	e.Self.Port = cmp.Or(e.Self.Port, messagePort)
+	e.Self.Port, e.hasMessages = cmp.Or(e.Self.Port, messagePort), messagePort != 0
 
 	t, start := &e.tracker, Address{control, e.Self.Port}
 
 	// An engine need not use sockets, and then no relay can reach it.
 	former := t.former.MessagePort
 	if messagePort != 0 && former != 0 && former != messagePort && e.anyListens(ctx, []netip.AddrPort{e.localMessagePort()}) {
-		listener, err := e.cfg.Network.Listen(ctx, net.JoinHostPort(hostOf(e.bound), strconv.Itoa(int(former))))
+		listener, err := e.listen(ctx, former)
 		if err != nil {
 			e.cfg.Log.Info("cannot keep the former message port", "error", err)
 		} else {

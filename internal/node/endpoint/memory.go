@@ -40,6 +40,9 @@ func (e *Endpoint) Remember(m Memory) Memory {
 	} else if confirmed.Control.IsValid() {
 		m.Confirmed, m.MessagePort, m.Advertise = confirmed.Control, confirmed.MessagePort, e.cfg.Advertise
 	}
+	if !e.hasMessages { // the port may be the program's
+		m.MessagePort = 0
+	}
 
 	if !e.IsMovable() && (e.listedIP().IsValid() || e.Self.IsLoopback()) {
 		return m
@@ -117,7 +120,7 @@ func (e *Endpoint) recallConfirmed(list *peers.Peers) {
 // the machine and the entry have another address now, because a copy of the state directory with its own
 // list must not call the original cluster. The caller must not change the result.
 func (e *Endpoint) FormerContacts() map[string]netip.AddrPort {
-	if e.IsStated() && (e.hasFormerIP() || e.cfg.Self != nil && ipOf(e.cfg.Self) == e.cfg.Last.formerIP()) {
+	if former := e.cfg.Last.formerIP(); e.IsStated() && former.IsValid() && (e.hasFormerIP() || ipOf(e.cfg.Self) == former) {
 		return e.cfg.Last.Answered
 	}
 	return nil

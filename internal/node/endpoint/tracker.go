@@ -1,7 +1,6 @@
 package endpoint
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/netip"
@@ -58,10 +57,20 @@ func (e *Endpoint) NoteCall(h link.Hello) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	c := call{host: h.Host, at: cmp.Or(h.At, t.current.Control), messagePort: h.MessagePort, assumed: !h.At.IsValid()}
+	c := call{host: h.Host, at: h.At, messagePort: h.MessagePort}
 	if h.RaftID != 0 {
 		c.from = h.Name
 	}
+	if !c.at.IsValid() { // behind NAT, only the advertised address can have been dialled
+		c.at, c.assumed = t.current.Control, true
+		t.note(c)
+		c.at = h.Local
+	}
+	t.note(c)
+}
+
+// note records a call. mu is held.
+func (t *tracker) note(c call) {
 	if _, known := t.calls[c]; !known {
 		if len(t.calls) >= maxCalls {
 			return

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -24,9 +23,11 @@ const (
 	maxVisitors = 5
 	// visitFeature is the first feature level whose nodes make and understand visits.
 	visitFeature = 7
-	// visitTimeout limits a visit, and visitPause is the time between two rounds of visits.
-	visitTimeout = 3 * time.Second
-	visitPause   = 2 * time.Second
+	// visitTimeout limits a visit. The pause between two rounds of visits doubles. A round and a pause
+	// together are shorter than the time for which a node counts a call.
+	visitTimeout  = 3 * time.Second
+	minVisitPause = time.Second
+	maxVisitPause = 8 * time.Second
 )
 
 // livePeer is a peer that takes part in visits.
@@ -102,15 +103,19 @@ func (p livePeer) visits() (all []visit) {
 // visitPeers makes this node's visits, until ctx ends. It looks for new ones after a value on changed.
 func (n Node) visitPeers(ctx context.Context, changed <-chan struct{}) {
 	var done map[visit]bool
-	for {
+	var due <-chan time.Time
+	for pause, again := minVisitPause, false; ; pause = min(2*pause, maxVisitPause) {
 		select {
 		case <-changed:
+			pause = minVisitPause
+		case <-due:
 		case <-ctx.Done():
 			return
 		}
 
-		for again := true; again; again = again && wakeup.Sleep(ctx, visitPause) {
-			done, again = n.visitAll(ctx, done)
+		due = nil
+		if done, again = n.visitAll(ctx, done); again {
+			due = time.After(pause)
 		}
 	}
 }
