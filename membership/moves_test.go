@@ -11,6 +11,7 @@ import (
 func TestMissedMoveIsRepaired(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
+		f.timing.ProbeInterval = time.Hour // no probe declares a death
 		nodes := f.start(listOf(3), numbered("peer", 3)...)
 		f.awaitAgreement()
 		watcher, mover, to := nodes[0], nodes[1], fleetAddr(99)
@@ -23,8 +24,6 @@ func TestMissedMoveIsRepaired(t *testing.T) {
 		if err := mover.Move(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * time.Second)
-		watcher.deaf.Store(false)
 
 		time.Sleep(4 * minSyncInterval)
 		if m, _ := watcher.Member("peer-1"); m.Addr != to || m.Status != StatusAlive {
