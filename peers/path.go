@@ -41,7 +41,7 @@ func SearchPaths() []string {
 	if path := os.Getenv(envPath); path != "" {
 		return []string{path}
 	}
-	return standardPaths()
+	return DefaultPaths()
 }
 
 // Find returns the first of [SearchPaths] that exists, regardless of its content. If there is none, the error names
@@ -96,12 +96,13 @@ func (*noFileError) Unwrap() error { return fs.ErrNotExist }
 // lookupPaths returns where [Load] looks. Unlike [Find] it does not stop at $PEERS_PATH.
 func lookupPaths() []string {
 	if path := os.Getenv(envPath); path != "" {
-		return slices.Insert(standardPaths(), 0, path)
+		return slices.Insert(DefaultPaths(), 0, path)
 	}
-	return standardPaths()
+	return DefaultPaths()
 }
 
-func standardPaths() []string {
+// DefaultPaths is [SearchPaths] without regard to $PEERS_PATH. The slice belongs to the caller.
+func DefaultPaths() []string {
 	paths := make([]string, 0, 6)
 	if wd, err := os.Getwd(); err == nil {
 		paths = append(paths, filepath.Join(wd, fileName))

@@ -54,8 +54,4 @@ type PathChooser interface {
 	// with nil, and [Syncer.Once] with each valid answer until one is accepted. It must not change
 	// the answer or call the Syncer.
 	Paths(answer *Peers) []string
-	// CheckFirst returns why a valid answer must not be the first accepted one, or nil. A node uses
-	// it to compare the answer with a list that is not among the copies. It is not called with
-	// AllowShrink, and must not change the answer or call the Syncer.
-	CheckFirst(answer *Peers) error
 }

@@ -60,6 +60,7 @@ func flagsTopic() *cobra.Command {
 func environmentTopic() *cobra.Command {
 	return &cobra.Command{Use: "environment", Short: "environment variables and files", Long: `Variables that kith reads:
 
+  KITH_STANDALONE    1 lets kith agent form a cluster of one, like --standalone
   PEERS_PATH         the peers file, searched before all other paths
   PEERS_SYNC_URL     where an agent and "kith peers sync" fetch the list of peers
   PEERS_SYNC_APIKEY  the key for that server, if any, sent as X-Api-Key

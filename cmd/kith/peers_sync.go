@@ -78,7 +78,7 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 			return fmt.Errorf("the server's list has %s, the present one has %d: refused as a likely mistake, unless --force is given",
 				phrase.Count(len(fetched.Peers), "peer"), len(list.Peers))
 		}
-		if sf.output == "" && !sf.force && locate.Compare(fetched, list) == locate.Foreign {
+		if sf.output == "" && !sf.force && locate.OtherCluster(fetched, list) {
 			return fmt.Errorf("%s has the list of another cluster: name the right file with --output, or replace this one with --force", path)
 		}
 		*list = *fetched

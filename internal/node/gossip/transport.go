@@ -110,11 +110,16 @@ func translateError(err error) error {
 	return err
 }
 
-// Admit returns why a connecting node is refused, nil if it is not: gossip decides who has a name. Raft members are
-// known by their IDs, and peers of a bootstrap by their state directories.
+// Admit returns why a connecting node is refused, nil if it is not: gossip decides who has a name.
+//
+// A copy of a state directory has the Raft ID of its original, so a member is refused while the holder
+// of its name answers at another address (S3). Peers of a bootstrap are known by their directories.
 func (f *Fence) Admit(ctx context.Context, h link.Hello) *link.Refusal {
 	if h.Purpose != link.Gossip && h.Purpose != link.Probe && h.Purpose != link.Join {
-		return nil
+		if h.Purpose == link.Bootstrap || h.Purpose == link.Observe || h.ClusterID != f.clusterID() {
+			return nil
+		}
+		return nameTaken(f.gossip.Admit(ctx, greeting(h.Identity)))
 	}
 
 	if err := cmp.Or(f.check(h.Identity, false), f.checkUnlisted(h)); err != nil {
@@ -128,14 +133,23 @@ func (f *Fence) Admit(ctx context.Context, h link.Hello) *link.Refusal {
 	if err == nil {
 		return nil
 	}
-	if taken, ok := errors.AsType[*membership.NameTakenError](err); ok {
-		return &link.Refusal{
-			Code: link.CodeNameTaken, Text: err.Error(),
-			Name: taken.Name, Addr: taken.Holder, Incarnation: uint64(taken.HolderIncarnation),
-		}
+	if refusal := nameTaken(err); refusal != nil {
+		return refusal
 	}
 	if errors.Is(err, membership.ErrLeaving) {
 		return &link.Refusal{Code: link.CodeLeaving, Text: err.Error()}
 	}
 	return &link.Refusal{Code: link.CodeNamePending, Text: err.Error(), Name: h.Name}
+}
+
+// nameTaken returns the refusal for a *membership.NameTakenError, and otherwise nil.
+func nameTaken(err error) *link.Refusal {
+	taken, ok := errors.AsType[*membership.NameTakenError](err)
+	if !ok {
+		return nil
+	}
+	return &link.Refusal{
+		Code: link.CodeNameTaken, Text: err.Error(),
+		Name: taken.Name, Addr: taken.Holder, Incarnation: uint64(taken.HolderIncarnation),
+	}
 }

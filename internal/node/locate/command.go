@@ -51,17 +51,17 @@ func FindLocal(peersPath string, dirs []string) Local {
 	return f.local(copies)
 }
 
-// BelongsToCluster reports whether the environment, a key or a state directory shows that the node with
-// this name belongs to a cluster even if it has no peers file.
-func BelongsToCluster(name string) bool {
-	return survey(Settings{Identity: Identity{Name: name}}, disk.System{}, false).sign() != ""
-}
-
 // local decides for a command. copies are the valid copies of all servers' lists.
 func (f Facts) local(copies []string) Local {
 	l := Local{File: f.found(), FileErr: f.Missing, Places: f.placesAndLast()}
+	followed := slices.ContainsFunc(f.Runs, func(r Run) bool { return f.used(r, l.File.Path) && r.Server == "" })
+
+	// A command edits /etc/peers.json only if that concerns this machine.
+	if last := f.Files[f.Last].List; f.Found == "" && !followed && (last == nil || !f.MayBeListed(last)) {
+		l.File = Choice{}
+	}
 	if l.File.Path != "" {
-		l.File, l.FileErr = f.followed(l.File), nil
+		l.FileErr = nil
 	}
 	if file := f.Files[l.File.Path]; file.Refused && file.Written.IsZero() {
 		l.File, l.FileErr = Choice{}, file.Err
@@ -70,13 +70,11 @@ func (f Facts) local(copies []string) Local {
 
 	// With the URL of the node, the command knows which copy is its own.
 	var own []string
-	if f.URL != "" {
-		own = filter(f.Copies(nil), func(path string) bool { return f.Files[path].List != nil })
-	} else if l.File.Path == f.Last && f.Found == "" && !f.hasFollowedLast() {
-		// A node with a server does not keep /etc/peers.json up to date.
-		last := f.Files[f.Last]
+	if file := f.Files[l.File.Path]; f.URL != "" {
+		own = filter(f.Copies(), func(path string) bool { return f.Files[path].List != nil })
+	} else if file.List != nil && f.Named == "" && !followed { // a node with a server does not update a file that it has found
 		own = filter(copies, func(path string) bool {
-			return Compare(f.Files[path].List, last.List) == Mine && f.Files[path].Written.After(last.Written)
+			return !OtherCluster(f.Files[path].List, file.List) && f.Files[path].Written.After(file.Written)
 		})
 	}
 
@@ -97,7 +95,7 @@ func (f Facts) local(copies []string) Local {
 // newestCopy returns the newest of the files, or an error if they are of several clusters.
 func (f Facts) newestCopy(paths []string) (Choice, error) {
 	newest := slices.MaxFunc(paths, func(a, b string) int { return f.Files[a].Written.Compare(f.Files[b].Written) })
-	others := filter(paths, func(path string) bool { return Compare(f.Files[path].List, f.Files[newest].List) == Foreign })
+	others := filter(paths, func(path string) bool { return OtherCluster(f.Files[path].List, f.Files[newest].List) })
 	if len(others) > 0 {
 		return Choice{}, fmt.Errorf("this machine has the lists of several clusters: set $PEERS_SYNC_URL as for the node, or name one of %s",
 			strings.Join(append(others, newest), ", "))
@@ -113,19 +111,9 @@ func (f Facts) localKey(l Local) Key {
 		return f.fileKey(l.List.Path)
 	}
 
-	for _, run := range f.Runs {
-		if key := f.keyAt(run.Record.KeyFile, "a node has used it in its last run"); key.IsKey && agree(run.Record.Copy, f.WorkDir.abs(l.List.Path)) {
-			return key
-		}
-	}
-
 	// A node that joins, or has a server, has a key and no peers file.
-	home := cmp.Or(f.Named, f.Default)
-	if key, ok := f.firstKey(append([]string{home}, f.Places...)); ok {
+	if key := f.firstKey(l.File.Path, f.Files[l.List.Path].List); key.IsKey {
 		return key
 	}
-	if key := f.fileKey(f.Last); f.Last != "" && key.IsKey && Compare(f.Files[f.Last].List, f.Files[l.List.Path].List) == Mine {
-		return key
-	}
-	return f.fileKey(home)
+	return f.fileKey(cmp.Or(f.Named, f.Default))
 }

@@ -1,25 +1,29 @@
 package locate
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/peers"
 )
 
-// chooseKey sets d.Key and d.OtherKeys.
+// chooseKey sets d.Key.
 func (f Facts) chooseKey(d *Decision) {
 	switch {
 	case f.GivenKey != nil:
 		d.Key = *f.GivenKey
-	case d.Source == FromMember:
-		d.Key = f.memberKey()
 	case d.Source == FromFile:
 		d.Key = f.fileKey(d.File.Path)
+	case d.Source == FromMember:
+		d.Key = f.memberKey()
 	case d.Source == FromServer:
-		d.Key, d.OtherKeys = f.serverKeys(*d)
+		if d.Key = f.firstKey(f.found().Path, d.List); !d.Key.IsKey {
+			d.Key = f.fileKey(d.File.Path) // for its error, or as the place for a new key
+		}
 	}
 
 	if f.Observer && f.GivenKey == nil && !d.Key.IsKey { // it ignores files that are not keys
@@ -35,119 +39,41 @@ func (f Facts) memberKey() Key {
 	if f.GivenKey != nil {
 		return *f.GivenKey
 	}
-	key, _ := f.firstKey(f.Places)
-	return key
+	return f.firstKey("", nil)
 }
 
-// fileKey returns the key that belongs to a peers file.
+// fileKey returns the key that belongs to a peers file. The key file may be missing.
 func (f Facts) fileKey(path string) Key {
-	if path != f.Last {
-		return f.keyAt(keyBeside(path), "it is beside "+path)
+	beside := f.keyAt(keyBeside(path), "it is beside "+path)
+	if f.WorkDir.abs(path) != f.WorkDir.abs(f.Etc) {
+		return beside
 	}
 
 	// /etc/key may be any program's, so it comes second, unless /etc is the working directory.
-	if beside := f.Keys[keyBeside(path)]; beside.IsKey && (slices.Contains(f.Places, path) || !f.Keys[systemKey(path)].IsKey) {
-		return f.keyAt(beside.Path, "it is beside "+path)
+	system := f.keyAt(filepath.Join(filepath.Dir(f.Etc), "kith", "key"), "it is the place for the key of "+path)
+	if beside.IsKey && (!system.IsKey || slices.Contains(f.Standard, path)) {
+		return beside
 	}
-	return f.keyAt(systemKey(path), "it is the place for the key of "+path)
+	return system
 }
 
-// systemKey returns /etc/kith/key, given /etc/peers.json.
-func systemKey(last string) string { return filepath.Join(filepath.Dir(last), "kith", "key") }
+// firstKey returns the key of the named peers file, or of the valid one at found, else the first key in
+// the directories of the search. It is zero if there is none. If the node has a list, firstKey skips
+// the keys beside files with another label.
+func (f Facts) firstKey(found string, list *peers.Peers) Key {
+	if f.Files[found].List == nil {
+		found = ""
+	}
 
-// serverKeys returns the key of a node with a server, and the other keys that an observer may try.
-// A node that can run without a key must not take that of another service, so it does not search.
-func (f Facts) serverKeys(d Decision) (Key, []Key) {
-	home, found := f.fileKey(d.File.Path), f.found().Path
-	var keys []Key
-	add := func(key Key) {
-		if key.IsKey && !slices.ContainsFunc(keys, func(k Key) bool { return k.Path == key.Path }) {
-			keys = append(keys, key)
+	for _, path := range slices.Concat([]string{cmp.Or(f.Named, found)}, f.Standard, []string{f.Etc}) {
+		other := label(f.Files[path].List)
+		foreign := list != nil && path != f.Named && other != "" && other != label(list) && other != f.Cluster
+		if key := f.fileKey(path); path != "" && key.IsKey && !foreign {
+			key.Reason = "it is the first key of the search"
+			return key
 		}
 	}
-
-	needed := f.needsKey(d.List)
-	if d.Copy.Path == d.File.Path {
-		add(home)
-	}
-	addUsed := func(run Run) { add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run")) }
-	for _, run := range f.serverRuns() {
-		// A run with another query and another search may be a neighbour's.
-		own := f.Dir != "" || run.Server == f.serverID() || f.searchedAlike(run)
-		if own && (needed || f.Observer && run.Dir == "") {
-			addUsed(run)
-		}
-	}
-	if !f.Insecure { // a wrong list must not cost a node its key
-		for _, run := range f.closestRuns(d.List) {
-			addUsed(run)
-		}
-	}
-	if f.Observer && f.Named == "" && Compare(f.Files[found].List, d.List) == Foreign {
-		add(f.fileKey(f.Default))
-	}
-	if len(keys) == 0 && home.Err != nil && !f.Observer {
-		return home, nil
-	}
-	add(home)
-
-	if needed || f.Observer && len(keys) > 0 {
-		for _, place := range f.Places {
-			add(f.keyAt(keyBeside(place), "it is the first key of the search"))
-		}
-		if found != "" {
-			add(f.fileKey(found))
-		}
-	}
-
-	if needed && len(keys) == 0 && f.Last != "" && Compare(f.Files[f.Last].List, d.List) != Foreign {
-		add(f.keyAt(keyBeside(f.Last), "it is the first key of the search"))
-	}
-
-	if len(keys) == 0 {
-		return home, nil
-	}
-	return keys[0], filter(keys[1:], func(k Key) bool { return f.Observer && k.Err == nil && k.Key != keys[0].Key })
-}
-
-// closestRuns returns the runs that show best whether the node's cluster has a key. Other runs may be
-// left over from an earlier cluster, or from before the cluster began to run without one.
-func (f Facts) closestRuns(list *peers.Peers) []Run {
-	self, name := f.entry(list), f.Name
-	if self != nil {
-		name = self.Name
-	}
-
-	hadLabel := func(r Run) bool { return !conflict(r.Cluster, f.label(list)) }
-	isOwn := func(r Run) bool { return !f.Observer && (f.Dir != "" || agree(r.Name, name) && hadLabel(r)) }
-	isListed := func(r Run) bool {
-		_, err := list.Get(r.Name)
-		return err == nil && hadLabel(r)
-	}
-	isUpToDate := func(r Run) bool {
-		p, _ := list.Get(r.Name)
-		return isListed(r) && p.ControlEndpoint() == r.Address
-	}
-	mayBeOwn := func(r Run) bool { // under another name or label
-		return !f.Observer && (!f.isNamed() || self != nil && port(r.Node) == fmt.Sprint(self.Control()))
-	}
-
-	for _, isClose := range []func(Run) bool{isOwn, isUpToDate, mayBeOwn, isListed} {
-		if runs := filter(f.certainRuns(), isClose); len(runs) > 0 {
-			return runs
-		}
-	}
-	return nil
-}
-
-// needsKey reports whether a node with this list cannot run without a key. An entry on loopback makes
-// no difference if the list also has an IP address of another machine, or if this node is not on loopback.
-func (f Facts) needsKey(list *peers.Peers) bool {
-	isRemote := func(p *peers.Peer) bool { return p.IPAddr != "" && !p.IsLoopback() && !f.hasAddress(p) }
-	self := f.entry(list)
-
-	return !f.Insecure && (!slices.ContainsFunc(list.Peers, (*peers.Peer).IsLoopback) ||
-		slices.ContainsFunc(list.Peers, isRemote) || self != nil && !self.IsLoopback())
+	return Key{}
 }
 
 // keyAt returns the key in a file, which may be missing.
@@ -157,22 +83,30 @@ func (f Facts) keyAt(path, reason string) Key {
 	return key
 }
 
-// firstKey returns the key beside the first of the peers files that has one.
-func (f Facts) firstKey(places []string) (Key, bool) {
-	for _, place := range places {
-		if key := f.keyAt(keyBeside(place), "it is the first key of the search"); key.IsKey {
-			return key, true
-		}
+// checkKey returns an error if the search would silently change the key of the node that has made
+// this run: its peers would refuse it, or it would run without protection.
+func (f Facts) checkKey(d Decision, run Run) error {
+	path, former := f.WorkDir.abs(d.Key.Path), run.Record.KeyFile
+	if f.GivenKey != nil || path == former {
+		return nil
 	}
-	return Key{}, false
-}
 
-// keepsKey reports whether the nodes that have used a peers file still find a key, if they had one.
-// A file that is out of reach may hide the key beside it.
-func (f Facts) keepsKey(path string) bool {
-	return f.GivenKey != nil || f.fileKey(path).IsKey || !slices.ContainsFunc(f.ownRuns(), func(r Run) bool {
-		return f.used(r, path) && r.Key != "" && !f.Keys[r.Record.KeyFile].IsKey
-	})
+	recorded, exists := f.Keys[former]
+	if exists && (d.Key.Key.IsZero() || d.Key.Key != recorded.Key) {
+		now := "no key"
+		if !d.Key.Key.IsZero() {
+			now = "another key, " + path
+		}
+		return fmt.Errorf("kith: the node in %s has used the key %s, and now finds %s: to keep its key, set KITH_KEY_FILE=%s; otherwise remove that file",
+			run.Dir, former, now, phrase.Word(former))
+	}
+
+	wasKeyless := run.isMember() && run.Name != "" && run.Key == "" && (f.Insecure || isLoopback(run.Node))
+	if wasKeyless && !d.Key.Key.IsZero() && path != keyBeside(f.WorkDir.abs(d.File.Path)) {
+		return fmt.Errorf("kith: the node in %s has run without a key, and now finds %s: to use that key, set KITH_KEY_FILE=%s on all nodes; "+
+			"otherwise move it away", run.Dir, path, phrase.Word(path))
+	}
+	return nil
 }
 
 // isOtherKey reports whether the node is given other keys than the one with this fingerprint.

@@ -24,21 +24,17 @@ type restore struct {
 }
 
 // checkRestores returns an error if the node of a complete decision would pass over a restore. It
-// gives a cluster of one the restore in its default directory. It blocks for the disk.
+// blocks for the disk.
 func (f Facts) checkRestores(d *Decision, files disk.FS) error {
-	if d.Dir.Path == "" && (d.Source == Standalone || f.Parent == "") {
+	if d.Dir.Path == "" {
 		return nil
 	}
 
-	own := recovery.Inspect(files, cmp.Or(d.Dir.Path, f.freeDir(d.Owner)))
+	own := recovery.Inspect(files, d.Dir.Path)
 	if own.Kind == recovery.Restored && own.IsFor(d.Owner.Name) && f.Dir == "" {
-		if base, _ := peerlist.LoadBase(files, own.Dir); f.leaveToNeighbor(restore{own, base}, d) {
-			return nil
-		}
-		d.Dir = Choice{own.Dir, "a backup was restored there for this node"}
-		d.Warnings = filter(d.Warnings, func(w Warning) bool { return w.Message != inMemoryWarning })
+		d.Dir.Reason = "a backup was restored there for this node"
 	}
-	if d.Dir.Path != "" && own.Kind == recovery.Abandoned {
+	if own.Kind == recovery.Abandoned {
 		d.warn("a restore or recovery was interrupted: starting with the former state", "dir", own.Dir,
 			"remedy", "stop the node and repeat that command, or run `rm -rf "+phrase.Operands(own.Leftovers()...)+"`")
 	}
@@ -47,22 +43,11 @@ func (f Facts) checkRestores(d *Decision, files disk.FS) error {
 	}
 
 	for _, r := range f.findRestores(files, d.Owner.Name) {
-		if f.isInOwnPlace(r, own.Dir, d.Owner.Name) && !f.leaveToNeighbor(r, d) || f.isOfCluster(r, *d) {
+		if f.isInOwnPlace(r, own.Dir, d.Owner.Name) || f.isOfCluster(r, *d) {
 			return f.passedOver(r, own.Dir)
 		}
 	}
 	return nil
-}
-
-// leaveToNeighbor reports whether a cluster of one in memory has found the restore of a larger
-// cluster with another label or port, and then warns.
-func (f Facts) leaveToNeighbor(r restore, d *Decision) bool {
-	if d.Dir.Path != "" || r.base.Read == nil || len(r.base.Read.Peers) < 2 || f.isOfCluster(r, *d) {
-		return false
-	}
-	d.warn("ignoring the restore of a larger cluster with another label or port", "dir", r.Dir,
-		"remedy", "if it is for this node, set Config.Dir (kith agent --dir)")
-	return true
 }
 
 // checkRestoresBeforeJoin is checkRestores for a node that has no list yet, and might wait for a

@@ -22,13 +22,11 @@ var ErrUnclear = errors.New("cannot identify this node's state directory")
 // ErrOtherCluster means that the configured directory belongs to a node of another cluster.
 var ErrOtherCluster = errors.New("it belongs to another cluster")
 
-const inMemoryWarning = "a cluster of one keeps its state in memory: a restart loses all keys, and fencing tokens repeat"
-
 // LeftBehind is state that may be this node's, although the operator seems to want another one.
 type LeftBehind struct {
 	// Dir is its directory, "" if there is none.
 	Dir string
-	// Deliberate reports that the node has a configured directory, or clearly is of another cluster.
+	// Deliberate reports that the node has a configured directory.
 	Deliberate bool
 }
 
@@ -37,8 +35,8 @@ func (l LeftBehind) Exists() bool { return l.Dir != "" && exists(l.Dir) }
 
 // chooseDir sets d.Dir, d.DirErr and d.LeftBehind for d.Owner.
 //
-// The state directory is a member's identity. So a node must find its own directory again after its
-// name, address, label, key or file has changed, and must not use that of another cluster.
+// The state directory is a member's identity. So a node must neither start empty beside its own
+// directory, nor open another cluster's.
 func (f Facts) chooseDir(d *Decision) {
 	switch {
 	case f.Dir != "":
@@ -53,56 +51,66 @@ func (f Facts) chooseDir(d *Decision) {
 		return
 	}
 
-	if d.Dir, d.DirErr = f.existingDir(*d); d.Dir.Path != "" || d.DirErr != nil {
+	self := d.Owner
+	if d.Dir, d.DirErr = f.ownDir(self, d.Start); d.DirErr == nil {
+		d.DirErr = f.checkSearch(*d)
+	}
+	if d.Dir.Path != "" || d.DirErr != nil {
 		return
 	}
-	replaced := filter(f.Runs, d.replaces)
-	if run, ok := f.portHolder(slices.Concat(f.Elsewhere, replaced), d.Owner); ok {
-		if !f.ParentIsSet && !d.replaces(run) {
-			d.DirErr = unclear(run, "outside "+f.Parent+", where the node looks now")
-			return
-		}
-		d.LeftBehind = LeftBehind{Dir: run.Dir, Deliberate: run.isOtherCluster(d.Owner)}
+
+	// A developer's projects take turns on a port of the loopback interface.
+	mayBeOwn := func(r Run) bool {
+		return !isLoopback(self) || r.FileGone || agree(r.Peers, self.Peers) || agree(r.Key, self.Key)
+	}
+	others := filter(f.Runs, func(r Run) bool { return !sameCluster(r.Node, self) })
+	if run, ok := f.portHolder(filter(others, mayBeOwn), self); ok {
+		d.DirErr = f.unclear(run, self, differences(run, self))
+		return
+	}
+	if run, ok := f.portHolder(filter(f.Elsewhere, mayBeOwn), self); ok && !f.ParentIsSet {
+		d.DirErr = f.unclear(run, self, "outside "+f.Parent+", where the node looks now")
+		return
 	}
 
-	switch {
-	case len(d.Start.Peers) < 2 && !f.Durable:
-		d.Dir.Reason = "a cluster of one keeps its state in memory"
-		d.warn(inMemoryWarning, "remedy", "set Config.Dir (kith agent --dir)")
-	case f.ParentErr != nil:
-		d.DirErr = f.ParentErr
-	default:
-		d.Dir = Choice{f.freeDir(d.Owner), "it is new: no directory in " + f.Parent + " belongs to this node"}
+	if run, ok := f.portHolder(slices.Concat(f.Elsewhere, others), self); ok {
+		d.LeftBehind.Dir = run.Dir
+	}
+	if d.DirErr = f.ParentErr; d.DirErr == nil {
+		d.Dir = Choice{f.freeDir(self), "it is new: no directory in " + f.Parent + " belongs to this node"}
 	}
 }
 
-// existingDir returns the directory of an earlier run in f.Parent, without a path if there is none.
-func (f Facts) existingDir(d Decision) (Choice, error) {
-	self := d.Owner
-	ours := filter(f.Runs, func(r Run) bool { return sameCluster(r.Node, self) })
-
-	named := slices.ContainsFunc(ours, func(r Run) bool { return r.Name == self.Name })
-	if old := filepath.Join(f.Parent, self.Name); !named && slices.Contains(f.Unowned, old) {
-		return Choice{old, "it has the node's name, and state of release 0.2.0"}, nil
+// sameCluster reports whether two owners have the same label or, without one, the same key or the
+// same source of their lists.
+func sameCluster(a, b statedir.Node) bool {
+	switch {
+	case cmp.Or(a.Cluster, "kith") != cmp.Or(b.Cluster, "kith"):
+		return false
+	case agree(a.Cluster, b.Cluster) || agree(a.Key, b.Key) || agree(a.Server, b.Server):
+		return true
+	case a.Peers == "" && b.Peers == "":
+		return a.Address == b.Address
 	}
-	if dir, err := chooseAmong(ours, self, d.Start); dir.Path != "" || err != nil {
-		return dir, err
-	}
 
-	changed := filter(f.Runs, func(r Run) bool {
-		return !sameCluster(r.Node, self) && !d.replaces(r) && f.hadPort(r, self)
+	// All nodes that have only a server record the same path.
+	return a.Peers == b.Peers && (a.Server == b.Server || a.Key == b.Key || port(a) == port(b))
+}
+
+// checkSearch returns an error if the search used to find another peers file, which belongs to
+// another state directory than d.Dir.
+func (f Facts) checkSearch(d Decision) error {
+	i := slices.IndexFunc(f.Runs, func(r Run) bool {
+		return r.isMember() && f.searchedAlike(r) && r.Server == "" && conflict(r.Peers, d.Owner.Peers) && !r.FileGone
 	})
-	if len(changed) == 1 && continues(changed[0].Node, d) && !changed[0].hasOtherFile(self) {
-		// A setting may rename the cluster, or select another one.
-		if r := changed[0]; conflict(r.Cluster, self.Cluster) && (r.Record.LabelSet || self.Record.LabelSet) && r.isMember() {
-			return Choice{}, f.otherLabel(r, self)
-		}
-		return Choice{changed[0].Dir, "the node has used it before its label, key or peers file changed"}, nil
+	if i < 0 || d.Source != FromFile || f.searchedAlike(f.runIn(d.Dir.Path)) {
+		return nil
 	}
-	if i := slices.IndexFunc(changed, func(r Run) bool { return r.isMember() || r.FileGone && r.Peers != self.Peers }); i >= 0 {
-		return Choice{}, unclear(changed[i], differences(changed[i], self))
-	}
-	return Choice{}, nil
+
+	r := f.Runs[i]
+	return fmt.Errorf("kith: state directory: %w: %s has the state of %s, which has followed %s, and the search now finds %s first: "+
+		"to use that state, set PEERS_PATH=%s; to follow the other file, set PEERS_PATH=%s",
+		ErrUnclear, r.Dir, r.Name, r.Peers, d.Owner.Peers, phrase.Word(r.Peers), phrase.Word(d.Owner.Peers))
 }
 
 // portHolder returns the first run of a member that may be this node's because of its port.
@@ -114,10 +122,28 @@ func (f Facts) portHolder(runs []Run, self statedir.Node) (Run, bool) {
 	return runs[i], true
 }
 
-// checkDir returns an error if the configured directory was last used in another cluster.
+// hadPort reports whether the run had this node's control port. Two services on one machine cannot
+// share a port, so the run may belong to this node.
+func (f Facts) hadPort(r Run, self statedir.Node) bool {
+	if isLoopback(self) && conflict(r.Peers, self.Peers) && !r.FileGone { // another project
+		return false
+	}
+	if r.Address == self.Address {
+		return true
+	}
+
+	// The run had another address. If either address is on loopback, or the directory is in use, the
+	// run may belong to a second node on this machine, for example in a container.
+	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.isInUse(r.Dir)
+}
+
+// checkDir returns an error if the configured directory was last used in another cluster. A node
+// that has kept its address, and its key or the source of its list, has only renamed its cluster.
 func (f Facts) checkDir(d Decision) error {
-	former := f.runIn(f.Dir).Node
-	if !conflict(former.Cluster, d.Owner.Cluster) || continues(former, d) {
+	former, self := f.runIn(f.Dir).Node, d.Owner
+	sameSource := (agree(former.Peers, self.Peers) || agree(former.Server, self.Server)) && !conflict(former.Key, self.Key)
+	renamed := former.Address == self.Address && (hasFingerprint(d.Key.Key, former.Key) || sameSource)
+	if !conflict(former.Cluster, self.Cluster) || renamed {
 		return nil
 	}
 	return fmt.Errorf("kith: state directory %s: %w: it was used by %s in cluster %q, and this node is in cluster %q; "+
@@ -127,23 +153,26 @@ func (f Facts) checkDir(d Decision) error {
 }
 
 // unclear returns the error about state that may be this node's, with the command for each choice.
-func unclear(r Run, doubt string) error {
+func (f Facts) unclear(r Run, self statedir.Node, doubt string) error {
+	// A node takes a directory without an owner at its default path.
+	adopt := "rm " + phrase.Operands(filepath.Join(r.Dir, statedir.OwnerFile))
+	if own := f.freeDir(self); r.Dir != f.defaultDir(self) {
+		adopt += fmt.Sprintf(" && mkdir -p %s && mv %s", phrase.Operands(filepath.Dir(own)), phrase.Operands(r.Dir, own))
+	}
+
 	// Directly in a parent, a directory counts only if it is called after its node.
 	aside := r.Dir + ".old"
 	if r.Nested {
 		aside = filepath.Dir(r.Dir) + "." + filepath.Base(aside)
 	}
 
+	both := ""
+	if r.Cluster != self.Cluster {
+		both = "; to keep a state for each label, start once with Config.Dir set to " + phrase.Word(f.freeDir(self))
+	}
 	return fmt.Errorf("kith: state directory: %w: %s has the state of %s at %s, %s: "+
-		"to use that state, set Config.Dir (kith agent --dir %s); to start without it, run `mv %s`",
-		ErrUnclear, r.Dir, r.Name, r.Address, doubt, phrase.Word(r.Dir), phrase.Operands(r.Dir, aside))
-}
-
-// otherLabel returns the error about state that would be this node's, if a setting had not replaced
-// its label.
-func (f Facts) otherLabel(r Run, self statedir.Node) error {
-	return fmt.Errorf("%w; to keep a state for each label, start once with --dir %s",
-		unclear(r, fmt.Sprintf("which had the label %q instead of %q", r.Cluster, self.Cluster)), phrase.Word(f.freeDir(self)))
+		"to use that state, set Config.Dir (--dir %s), or run `%s`; to start without it, run `mv %s`%s",
+		ErrUnclear, r.Dir, r.Name, r.Address, doubt, phrase.Word(r.Dir), adopt, phrase.Operands(r.Dir, aside), both)
 }
 
 // differences says why a run does not seem to be of this node's cluster.
@@ -172,12 +201,18 @@ func differences(r Run, self statedir.Node) string {
 	return "which had " + cmp.Or(phrase.List(parts), "another source of its list")
 }
 
-// chooseAmong returns self's directory out of those of one cluster, without a path if there is none.
+// ownDir returns self's directory in f.Parent, without a path if there is none.
 //
 // The nodes of a machine choose independently and in any order, and must not choose the same
 // directory. So names decide if the peers list has the names of all owners. Otherwise peers were
 // renamed, possibly to former names of others, and addresses decide.
-func chooseAmong(ours []Run, self statedir.Node, list *peers.Peers) (Choice, error) {
+func (f Facts) ownDir(self statedir.Node, list *peers.Peers) (Choice, error) {
+	ours := filter(f.Runs, func(r Run) bool { return sameCluster(r.Node, self) })
+	named := slices.ContainsFunc(ours, func(r Run) bool { return r.Name == self.Name })
+	if old := filepath.Join(f.Parent, self.Name); !named && slices.Contains(f.Unowned, old) {
+		return Choice{old, "it has the node's name, and state of release 0.2.0"}, nil
+	}
+
 	names, addresses := make(map[string]bool), make(map[string]bool)
 	for _, p := range list.Peers {
 		if names[p.Name] = true; p.Name != self.Name {
@@ -186,7 +221,7 @@ func chooseAmong(ours []Run, self statedir.Node, list *peers.Peers) (Choice, err
 	}
 
 	var byName, byAddress string
-	var orphans []string
+	var orphans []Run // of members that no peer of the list continues
 	renamed, seen := false, make(map[string]bool)
 	for _, r := range ours {
 		sameName, sameAddress := r.Name == self.Name, r.Address == self.Address
@@ -202,8 +237,8 @@ func chooseAmong(ours []Run, self statedir.Node, list *peers.Peers) (Choice, err
 
 		renamed = renamed || !names[r.Name] || seen[r.Name]
 		seen[r.Name] = true
-		if !names[r.Name] && !addresses[r.Address] {
-			orphans = append(orphans, r.Dir)
+		if r.isMember() && !names[r.Name] && !addresses[r.Address] {
+			orphans = append(orphans, r)
 		}
 	}
 
@@ -214,25 +249,30 @@ func chooseAmong(ours []Run, self statedir.Node, list *peers.Peers) (Choice, err
 		return Choice{byName, "the node has used it with the same name"}, nil
 	case len(orphans) == 0:
 		return Choice{}, nil
-	case len(orphans) == 1:
-		return Choice{orphans[0], "it is of this cluster, and belongs to no other peer"}, nil
 	}
-	return Choice{}, fmt.Errorf("kith: state directory: %w: none belongs to the name %s or the address %s, "+
-		"and the peers list does not contain the owners of %s: "+
-		"set Config.Dir (kith agent --dir) to this node's directory, or remove the directories that are not needed",
-		ErrUnclear, self.Name, self.Address, strings.Join(orphans, ", "))
+
+	doubt := "which had another name and another address"
+	if len(orphans) > 1 {
+		doubt += fmt.Sprintf(" (the same is true of %s in %s)", phrase.Count(len(orphans)-1, "other node"), f.Parent)
+	}
+	return Choice{}, f.unclear(orphans[0], self, doubt)
+}
+
+// defaultDir returns CLUSTER/NAME in f.Parent.
+func (f Facts) defaultDir(self statedir.Node) string {
+	return filepath.Join(f.Parent, component(cmp.Or(self.Cluster, "kith")), component(self.Name))
 }
 
 // freeDir returns the name of an unused directory, the same in each call.
 func (f Facts) freeDir(self statedir.Node) string {
-	dir := filepath.Join(f.Parent, component(cmp.Or(self.Cluster, "kith")), component(self.Name))
+	dir := f.defaultDir(self)
 	if f.runIn(dir).Dir != "" {
 		return dir + "-" + digest(self.Peers+"\x00"+self.Key+"\x00"+self.Address)
 	}
 	return dir
 }
 
-// component converts any name to that of a directory.
+// component converts any name to a valid name for a directory.
 func component(name string) string {
 	escaped := url.PathEscape(name)
 	if len(escaped) > 128 || strings.Trim(escaped, ".") == "" {

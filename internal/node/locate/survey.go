@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/secret"
@@ -29,6 +31,10 @@ func Survey(s Settings, files disk.FS) Facts { return survey(s, files, true) }
 // only once.
 func survey(s Settings, files disk.FS, starts bool) Facts {
 	f := Facts{Settings: s, GivenKey: readGivenKey(s.Key, starts)}
+	told, _ := strconv.ParseBool(os.Getenv("KITH_STANDALONE")) // after any other value, the node says what to set
+	f.Standalone = (s.Standalone || told) && !s.NoBootstrap && !s.Observer
+	f.anonymous = s.Standalone && f.Standalone && !s.isNamed() && s.Dir == "" && !s.Joins
+
 	if s.Peers == nil {
 		f.search()
 		f.Keys = f.readKeys(starts)
@@ -41,6 +47,7 @@ func survey(s Settings, files disk.FS, starts bool) Facts {
 // Refresh returns the facts with the present content of the peers files and state directories.
 func (f Facts) Refresh(files disk.FS) Facts {
 	f.readState(files)
+	f.readRecordedKeys()
 	return f.RefreshFiles()
 }
 
@@ -51,10 +58,7 @@ func (f Facts) RefreshFiles() Facts {
 
 	paths := append(slices.Clone(f.Places), f.Last)
 	if f.URL != "" {
-		paths = append(paths, f.privateCopy(f.serverID()), f.sharedCopy())
-		for _, run := range f.Runs {
-			paths = append(paths, f.privateCopy(run.Server))
-		}
+		paths = append(paths, f.privateCopy())
 	}
 
 	former := f.Files
@@ -68,7 +72,7 @@ func (f Facts) RefreshFiles() Facts {
 		} else if path == f.Found && former[path].Refused {
 			f.Files[path] = former[path]
 		} else if path == f.Last && isLink(path) {
-			f.Files[path] = File{Err: fmt.Errorf("%s %s", path, brokenLink)}
+			f.Files[path] = File{Err: fmt.Errorf("%s is a link to a file that is missing or out of reach", path)}
 		}
 	}
 	return f
@@ -77,8 +81,9 @@ func (f Facts) RefreshFiles() Facts {
 // search looks for the first peers file.
 func (f *Facts) search() {
 	f.Named, f.Places, f.Default = cmp.Or(f.PeersPath, os.Getenv("PEERS_PATH")), peers.SearchPaths(), peers.Path()
+	f.Standard, f.Etc = peers.DefaultPaths(), filepath.Join(string(filepath.Separator), "etc", fileName)
 	if f.Named == "" {
-		f.Last = lastPlace()
+		f.Last = f.Etc
 	}
 
 	var err error
@@ -91,18 +96,12 @@ func (f *Facts) search() {
 		}
 	}
 
-	for _, path := range f.placesAndLast() {
-		f.Shown = append(f.Shown, redact.Value(path)) // this looks at the disk
-	}
-
 	if errors.Is(err, fs.ErrNotExist) {
 		f.Found, f.Missing = "", err
 	} else if failed, ok := errors.AsType[*fs.PathError](err); ok { // there may be a file out of reach
 		f.Found, f.Files = failed.Path, map[string]File{failed.Path: {Err: err, Refused: true}}
 	}
 }
-
-func lastPlace() string { return filepath.Join(string(filepath.Separator), "etc", fileName) }
 
 // abs is filepath.Abs, but keeps "" and a path that it cannot complete.
 func abs(path string) string {
@@ -160,8 +159,6 @@ func readGivenKey(text string, pipes bool) *Key {
 	return key
 }
 
-const brokenLink = "is a link to a file that is missing or out of reach"
-
 func isLink(path string) bool {
 	_, err := os.Readlink(path)
 	return err == nil
@@ -174,8 +171,11 @@ func isRegular(path string) bool {
 
 func (f Facts) readKeys(pipes bool) map[string]Key {
 	keys := make(map[string]Key)
-	for _, place := range f.placesAndLast() {
+	for _, place := range slices.Concat(f.Places, f.Standard, []string{f.Etc}) {
 		path := keyBeside(place)
+		if _, done := keys[path]; done {
+			continue
+		}
 		if _, err := os.Lstat(path); err != nil { // a directory that is closed to this user has no key for it
 			continue
 		}
@@ -201,7 +201,25 @@ func (f Facts) readKeys(pipes bool) map[string]Key {
 	return keys
 }
 
-// readState reads the state directories, and the record of an observer.
+// readRecordedKeys adds the key files that f.Runs record, unless they are gone or are pipes.
+func (f *Facts) readRecordedKeys() {
+	keys := make(map[string]Key)
+	for _, run := range f.Runs {
+		path := run.Record.KeyFile
+		if info, err := os.Stat(path); f.GivenKey == nil && (errors.Is(err, fs.ErrPermission) || err == nil && info.Mode().IsRegular()) {
+			key := Key{Choice: Choice{Path: path}, IsKey: true}
+			if key.Key, key.Err = secret.Load(path); key.Err != nil {
+				key.Err = fmt.Errorf("kith: the key of the last run: %w", key.Err)
+			}
+			keys[path] = key
+		}
+	}
+
+	maps.Copy(keys, f.Keys)
+	f.Keys = keys
+}
+
+// readState reads the state directories.
 func (f *Facts) readState(files disk.FS) {
 	f.Runs, f.Unowned, f.Elsewhere = nil, nil, nil
 	f.ParentIsSet = os.Getenv("STATE_DIRECTORY") != "" || os.Getenv("XDG_STATE_HOME") != "" && os.Geteuid() != 0
@@ -213,18 +231,12 @@ func (f *Facts) readState(files disk.FS) {
 	case f.Dir != "":
 		owner, _ := statedir.Owner(files, f.Dir) // a new directory has none
 		dirs = []statedir.Dir{{Path: f.Dir, Owner: owner}}
-	case f.Observer && f.URL == "":
+	case f.Observer:
 		return
 	case f.ParentErr == nil:
 		dirs, f.Unowned, f.ParentErr = statedir.Scan(files, f.Parent)
 	}
 
-	if path := f.recordFile(); path != "" {
-		if node, err := statedir.ReadNode(files, path); err == nil {
-			copied, _ := readFile(f.privateCopy(node.Server))
-			f.Runs = append(f.Runs, Run{Node: node, Base: peerlist.Base{Read: copied.List}})
-		}
-	}
 	for _, dir := range dirs {
 		run := readRun(files, dir)
 		// A machine may have many nodes with long lists.
@@ -234,7 +246,7 @@ func (f *Facts) readState(files disk.FS) {
 		f.Runs = append(f.Runs, run)
 	}
 
-	if !f.Observer && (f.Dir == "" || dirs[0].Owner.Name == "") {
+	if f.Dir == "" || dirs[0].Owner.Name == "" {
 		f.readElsewhere(files)
 	}
 }

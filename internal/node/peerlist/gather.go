@@ -116,7 +116,7 @@ func (p poll) ask(ctx context.Context, name string, places []*peers.Peer) (Repor
 	}
 
 	own := name == p.self.Name
-	if listed := p.listed[name]; listed != nil && !own {
+	if listed := p.listed[name]; listed != nil && !own && !p.IsAway() {
 		add(listed.ControlEndpoint())
 	}
 	for _, place := range places {

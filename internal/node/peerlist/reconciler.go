@@ -114,6 +114,7 @@ type Reconciler struct {
 	agreed    *peers.Peers // the latest that this process has seen
 	followed  uint64       // the revision of the list that Run has last dealt with
 	placed    bool         // the agreed list has had this node's claim during this run
+	away      bool         // see StartAt
 	hadLeader bool
 	lostAt    time.Time // since when this node knows no leader, zero while it does
 	differing []string  // see checkOwn
@@ -214,6 +215,9 @@ func (r *Reconciler) lists() (own, agreed, current *peers.Peers, revision uint64
 	} else if r.lostAt.IsZero() {
 		r.lostAt = time.Now()
 	}
+	if r.listless || r.hadLeader && agreed != nil && (len(r.differing) == 0 || time.Since(r.started) >= moveTime) {
+		r.away = false
+	}
 
 	if !r.listless {
 		own = r.own
@@ -224,7 +228,7 @@ func (r *Reconciler) lists() (own, agreed, current *peers.Peers, revision uint64
 // current returns the list that this node uses: the cluster's. But while it looks for the cluster,
 // its own entries come first, because all nodes may have moved. mu is held.
 func (r *Reconciler) current() *peers.Peers {
-	if r.agreed == nil {
+	if r.agreed == nil || r.away {
 		return r.own
 	}
 
@@ -246,7 +250,7 @@ func (r *Reconciler) current() *peers.Peers {
 func (r *Reconciler) Overridden(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lostAt.IsZero() || time.Since(r.lostAt) < cutOffTime || !slices.Contains(r.differing, name) {
+	if r.away || r.lostAt.IsZero() || time.Since(r.lostAt) < cutOffTime || !slices.Contains(r.differing, name) {
 		return ""
 	}
 

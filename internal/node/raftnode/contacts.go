@@ -40,6 +40,8 @@ func (n *Node) view() bootstrap.View {
 	view := bootstrap.View{Listed: entriesOf(n.cfg.Peers())}
 	if n.cfg.Observer {
 		view.Observes, view.HasLeader = n.cfg.Joined, n.Status().Leader != ""
+	} else {
+		view.Leaderless = n.Leader() == ""
 	}
 	return view
 }

@@ -13,7 +13,7 @@ import (
 // Status does not block.
 func (n *Node) Status() consensus.Status {
 	n.mu.Lock()
-	replica, err, problem := n.replica, n.err, n.problem
+	replica, err, problem, yielded := n.replica, n.err, n.problem, n.yielded
 	n.mu.Unlock()
 	if replica != nil {
 		s := replica.Status()
@@ -34,6 +34,9 @@ func (n *Node) Status() consensus.Status {
 	}
 	if b.Err != nil {
 		s.Problem = cmp.Or(problem, b.Err.Error())
+	}
+	if yielded {
+		s.State = "halted"
 	}
 	if err != nil {
 		s.State, s.Problem = "lost", err.Error()

@@ -38,6 +38,8 @@ type Config struct {
 	Override []string
 	// Join means that a cluster exists, NoBootstrap that one may. With either, this node forms none.
 	Join, NoBootstrap bool
+	// NeverAlone forbids forming a cluster while Peers has no other node.
+	NeverAlone bool
 	// Joined is the ID of the cluster that has accepted this node's request to join, "" if none has.
 	Joined string
 	// Listen is how long after New this node helps to form no cluster, so that the members of an existing one can dial it.

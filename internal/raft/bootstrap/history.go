@@ -56,6 +56,9 @@ type View struct {
 	// Observes is the cluster ID of an observer, and HasLeader whether that follows a leader.
 	Observes  string `json:"observes,omitempty"`
 	HasLeader bool   `json:"has_leader,omitempty"`
+	// Leaderless means that a member follows no leader. A member of release 0.12.0 does not report
+	// that, and so counts as having one.
+	Leaderless bool `json:"leaderless,omitempty"`
 }
 
 // address returns the address that the list has for a name, "" if it has none.

@@ -7,7 +7,7 @@ import "time"
 func NewCluster(name string, pid uint32, now time.Time) Identity {
 	id := Identity{Directory: newID(), Name: name}
 	id = id.withRecord(newRecord(newPlan([]Peer{{PID: pid, Name: name}}, nil), 0, func(string) string { return id.Directory }))
-	id.Formed = now.UnixMilli()
+	id.Formed, id.Provisional = now.UnixMilli(), true
 	return id
 }
 

@@ -36,7 +36,7 @@ func (b *Bootstrapper) snapshot() round {
 		plan:     b.plan,
 		view:     view,
 		id:       b.id,
-		excuse:   b.cfg.excuse(),
+		excuse:   b.excuse(),
 		joined:   b.cfg.Joined,
 		evidence: b.evidence.clone(),
 		reports:  make(map[string]report),
@@ -235,7 +235,7 @@ func (b *Bootstrapper) report() report {
 	defer b.mu.Unlock()
 	rep := report{
 		Name: b.cfg.Name, Directory: b.id.Directory, Plan: b.plan, Promise: b.id.Promise, Record: b.id.Record,
-		Formed: b.id.Formed, Volatile: b.cfg.Store == nil,
+		Formed: b.id.Formed, Provisional: b.id.Provisional, Volatile: b.cfg.Store == nil,
 	}
 	switch {
 	case b.err != nil || b.id.lost != nil:
@@ -244,7 +244,10 @@ func (b *Bootstrapper) report() report {
 		rep.Record, rep.Failed, rep.Why = nil, true, knowsCluster
 	case b.id.mayJoin():
 		now := time.Now()
-		if rep.Why = b.cfg.excuse(); b.id.Seen != "" || b.evidence.expected(now) || b.contradicted() {
+		if rep.Why = b.excuse(); rep.Why == alone {
+			rep.Why = forbidden // release 0.12.0 knows no other excuse that lets it form a cluster
+		}
+		if b.id.Seen != "" || b.evidence.expected(now) || b.contradicted() {
 			rep.Why = knowsCluster
 		}
 		rep.Failed, rep.Listening = rep.Why != "", b.evidence.listening(now)
@@ -277,13 +280,15 @@ func (b *Bootstrapper) fullReport() report {
 	return rep
 }
 
-// excuse returns why the configuration lets this node form no cluster, "" if it may.
-func (c Config) excuse() excuse {
+// excuse returns why the configuration lets this node form no cluster, "" if it may. mu is held.
+func (b *Bootstrapper) excuse() excuse {
 	switch {
-	case c.Join:
+	case b.cfg.Join:
 		return knowsCluster
-	case c.NoBootstrap:
+	case b.cfg.NoBootstrap:
 		return forbidden
+	case b.cfg.NeverAlone && len(b.plan.Peers) == 1:
+		return alone
 	}
 	return ""
 }

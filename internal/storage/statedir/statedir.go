@@ -132,20 +132,26 @@ func isDir(path string) bool {
 	return err != nil || info.IsDir()
 }
 
-// Owner returns the node that has used the directory last.
-func Owner(fs disk.FS, dir string) (Node, error) { return ReadNode(fs, filepath.Join(dir, OwnerFile)) }
-
 // Claim records self as the owner of the directory. The caller has locked it.
 func Claim(fs disk.FS, dir string, self Node) error {
-	if n, _ := Owner(fs, dir); n.isHome(dir) && !self.isHome(dir) {
+	former, _ := Owner(fs, dir) // a new directory has none
+	if former.isHome(dir) && !self.isHome(dir) {
 		self.Home = filepath.Base(dir)
 	}
-	return WriteNode(fs, filepath.Join(dir, OwnerFile), self)
+	if former == self {
+		return nil
+	}
+
+	b, err := json.Marshal(self)
+	if err != nil {
+		return err
+	}
+	return disk.WriteFile(fs, filepath.Join(dir, OwnerFile), append(b, '\n'))
 }
 
-// ReadNode returns the node in a file. With an error it is zero.
-func ReadNode(fs disk.FS, path string) (Node, error) {
-	f, err := fs.Open(path)
+// Owner returns the node that has used the directory last. With an error it is zero.
+func Owner(fs disk.FS, dir string) (Node, error) {
+	f, err := fs.Open(filepath.Join(dir, OwnerFile))
 	if err != nil {
 		return Node{}, err
 	}
@@ -156,17 +162,4 @@ func ReadNode(fs disk.FS, path string) (Node, error) {
 		return Node{}, err
 	}
 	return n, nil
-}
-
-// WriteNode replaces the file, unless it has this node already.
-func WriteNode(fs disk.FS, path string, self Node) error {
-	if n, err := ReadNode(fs, path); err == nil && n == self {
-		return nil
-	}
-
-	b, err := json.Marshal(self)
-	if err != nil {
-		return err
-	}
-	return disk.WriteFile(fs, path, append(b, '\n'))
 }

@@ -8,43 +8,17 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// This file finds a node's earlier runs before its entry is known.
-
-// ownRuns returns the runs that may be this node's: the settings do not contradict them.
-func (f Facts) ownRuns() []Run {
-	return filter(f.Runs, func(r Run) bool { return (r.Name != "" || r.Server != "") && !f.isNeighbour(r) })
-}
-
-// certainRuns returns the runs of the cluster of a node with a server.
-func (f Facts) certainRuns() []Run {
-	return filter(f.ownRuns(), func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() })
-}
-
-// serverRuns returns the certainRuns or, without any, the runs whose URL differed only in its query
-// or its credentials.
-func (f Facts) serverRuns() []Run {
-	if runs := f.certainRuns(); len(runs) > 0 {
-		return runs
-	}
-	return filter(f.ownRuns(), func(r Run) bool { return agree(r.Record.Origin, f.origin()) })
-}
+// A member must be able to restart while its file or its server fails, or without the addresses that
+// it has joined at. This file finds the list in its state directory before its entry is known.
 
 // lastList returns the last valid list of this member, which has had the peers file at path or the
 // same server. It returns nil if there is none, or if several directories may be its own.
 func (f Facts) lastList(path string) *peers.Peers {
-	if f.Observer {
-		for _, run := range f.serverRuns() {
-			if run.Base.Read != nil {
-				return run.Base.Read
-			}
-		}
-		return nil
-	}
-
-	// Several services may have found the same file.
 	runs := filter(f.Runs, func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() && (f.used(r, path) || f.URL != "") })
-	if len(runs) == 0 {
-		runs = filter(f.ownRuns(), func(r Run) bool { return f.used(r, path) })
+	if len(runs) == 0 { // the URL is new, gone, or has new credentials
+		runs = filter(f.Runs, func(r Run) bool {
+			return (f.used(r, path) || agree(r.Record.Origin, f.origin())) && !conflict(f.Cluster, r.Cluster) && !f.isOtherKey(r.Key)
+		})
 	}
 
 	var found []*peers.Peers
