@@ -39,7 +39,7 @@ type Backups struct {
 func (b Backups) validate() error {
 	switch {
 	case b.Dir == "" && b != Backups{}:
-		return errors.New("an interval or a number to keep needs a directory (Dir, kith agent --backup-dir)")
+		return errors.New("an interval or a number to keep needs a directory (Dir, --backup-dir)")
 	case b.Every != 0 && b.Every < time.Second:
 		return fmt.Errorf("the interval %v is less than a second", b.Every)
 	case b.Keep < 0:

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/peers"
 )
 
 // BenchmarkHeldContext measures the check in a holder's inner loop, which reads the clock.
@@ -29,10 +28,9 @@ func BenchmarkHeldContext(b *testing.B) {
 
 // BenchmarkStart measures the start and close of a single node.
 func BenchmarkStart(b *testing.B) {
-	list := &peers.Peers{Peers: []*peers.Peer{{PID: 1, Name: "solo", IPAddr: "127.0.0.1", Port: 17318}}}
 	b.ReportAllocs()
 	for b.Loop() {
-		node, err := kith.Start(b.Context(), kith.Config{Name: "solo", Peers: list})
+		node, err := kith.Start(b.Context(), kith.Config{Standalone: true})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kv"
-	"github.com/kith-go/kith/peers"
 )
 
 // This program runs a node of the cluster that peers.json describes, and prints each change of its membership.
@@ -34,8 +33,7 @@ func ExampleStart() {
 
 // startSolo starts a cluster of one node for the examples below.
 func startSolo() *kith.Node {
-	list := &peers.Peers{Peers: []*peers.Peer{{PID: 1, Name: "solo", IPAddr: "127.0.0.1", Port: 16318}}}
-	node, err := kith.Start(context.Background(), kith.Config{Name: "solo", Peers: list, Tags: map[string]string{"zone": "a"}})
+	node, err := kith.Start(context.Background(), kith.Config{Name: "solo", Standalone: true, PeersPath: "none.json", Tags: map[string]string{"zone": "a"}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -144,7 +144,7 @@ func (w workDrain) finish(ctx context.Context, due time.Time) {
 
 	if others := holders.Except(ctx); ctx.Err() != nil || len(others.Working()) > 0 {
 		w.node.logWork(slog.LevelWarn, "leaving before all work has stopped", others,
-			"timeout", w.timeout, "remedy", "raise the node's DrainTimeout (kith agent --grace)")
+			"timeout", w.timeout, "remedy", "raise the node's DrainTimeout (--grace)")
 	}
 }
 

@@ -112,5 +112,5 @@ func remedyFor(base string, err error) string {
 	case denied:
 		return "a firewall or a security policy of this machine forbids the connection"
 	}
-	return "is the agent running? start it with: kith agent, or name another one with --api or $KITH_API; a program that embeds kith must call httpapi.Start"
+	return "is the node running? ask it as its user and with its $STATE_DIRECTORY, or name its API with --api or $KITH_API"
 }

@@ -10,14 +10,12 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/forward"
-	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/shard"
 )
 
 // startExample stands for kith.Start on each replica.
 func startExample() *kith.Node {
-	list := &peers.Peers{Peers: []*peers.Peer{{PID: 1, Name: "alpha", IPAddr: "127.0.0.1", Port: 16348}}}
-	node, err := kith.Start(context.Background(), kith.Config{Name: "alpha", Peers: list})
+	node, err := kith.Start(context.Background(), kith.Config{Name: "alpha", Standalone: true, PeersPath: "none.json"})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -81,7 +81,7 @@ func checkUser(r *http.Request) error {
 
 	if err := sockowner.CheckCaller(local.String(), r.RemoteAddr); err != nil {
 		return refuse(http.StatusForbidden, "%v, and a node without a cluster key serves only its own user and root: "+
-			"use a token (kith agent --http-token-file), or let every user in with --http-open (httpapi.Config.Open) or Config.Insecure", err)
+			"use a token (--http-token-file), or let every user in with --http-open (httpapi.Config.Open) or Config.Insecure", err)
 	}
 	if c != nil {
 		c.sameUser.Store(true)

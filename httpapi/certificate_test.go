@@ -61,7 +61,7 @@ func TestTLS(t *testing.T) {
 			continue
 		}
 		text := tt.err.Error()
-		if errors.Is(tt.err, client.ErrTLS) != tt.tls || !strings.Contains(text, tt.words) || strings.Contains(text, "is the agent running") {
+		if errors.Is(tt.err, client.ErrTLS) != tt.tls || !strings.Contains(text, tt.words) || strings.Contains(text, "is the node running") {
 			t.Errorf("%v, want %q", tt.err, tt.words)
 		}
 		if kith.OutcomeOf(tt.err) != kith.NotDone {

@@ -10,7 +10,6 @@ import (
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/live"
-	"github.com/kith-go/kith/peers"
 )
 
 // A leader stores a price and publishes it, under its fence. A former leader can do neither.
@@ -46,8 +45,7 @@ func ExampleHub_Commit() {
 
 // startSolo starts a cluster of one node.
 func startSolo() *kith.Node {
-	list := &peers.Peers{Peers: []*peers.Peer{{PID: 1, Name: "solo", IPAddr: "127.0.0.1", Port: 10318}}}
-	node, err := kith.Start(context.Background(), kith.Config{Name: "solo", Peers: list})
+	node, err := kith.Start(context.Background(), kith.Config{Name: "solo", Standalone: true, PeersPath: "none.json"})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -76,7 +76,7 @@ func firstExisting(paths []string, stat func(string) (fs.FileInfo, error)) (stri
 			closed = append(closed, err.Error())
 		default:
 			return "", fmt.Errorf("peers: cannot look for a peers file: %w; give this user access to that directory, "+
-				"or name another file with $%s or Config.PeersPath (kith agent --peers)", redact.Error(err), envPath)
+				"or name another file with $%s or Config.PeersPath (--peers)", redact.Error(err), envPath)
 		}
 	}
 	text := "peers: no peers file: create one of " + strings.Join(missing, ", ")

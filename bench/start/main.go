@@ -70,14 +70,14 @@ func measure() error {
 func startTimes(dir string) error {
 	os.Setenv("HOME", dir) // without a peers file
 	const rounds = 200
-	quiet := slog.New(slog.DiscardHandler) // each start warns that the node is standalone
+	quiet := slog.New(slog.DiscardHandler)
 	var took []time.Duration
 	var before, after runtime.MemStats
 	var allocs uint64
 	for range rounds {
 		runtime.ReadMemStats(&before)
 		start := time.Now()
-		node, err := kith.Start(context.Background(), kith.Config{Logger: quiet})
+		node, err := kith.Start(context.Background(), kith.Config{Standalone: true, Logger: quiet})
 		if err != nil {
 			return err
 		}

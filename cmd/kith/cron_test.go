@@ -161,7 +161,7 @@ func TestCronAfterRestore(t *testing.T) {
 		return slices.Clone(calls)
 	}
 	start := func(state string) (*kith.Node, *cron.Schedule) {
-		node, err := kith.Start(t.Context(), kith.Config{Name: "alpha", PeersPath: file, Dir: filepath.Join(dir, state)})
+		node, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Standalone: true, PeersPath: file, Dir: filepath.Join(dir, state)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ func TestFlagValues(t *testing.T) {
 		cli(t, "agent", flag, "").want(t, exitUsage, "omit the flag to allow all")
 	}
 	cli(t, "agent", "--join", ", ").want(t, exitUsage, "no items")
-	cli(t, "agent", "--join", "127.0.0.1:1", "--join", "", "--standalone").want(t, exitFailed, "--standalone: must not be set if --join is")
+	cli(t, "agent", "--join", "127.0.0.1:1", "--join", "", "--expect", "3", "--bootstrap-voters", "a").want(t, exitFailed, "--expect: must not be set if --bootstrap-voters is")
 	cli(t, "agent", "--crontab", "flags_test.go", "--crontab", "flags.go").want(t, exitUsage, "one crontab")
 	cli(t, "status", "--json=yes").want(t, exitUsage, `invalid argument "yes" for "--json"`)
 }

@@ -200,7 +200,7 @@ func (a *app) runningNodes() (all []apidir.Running) {
 	return all
 }
 
-// withoutAPI says what to add to the programs whose nodes run without an API, "" if there are none.
+// withoutAPI names the nodes that run without an API, "" if there are none.
 // With a name, it considers only that node.
 func (a *app) withoutAPI(name string) string {
 	own := a.ownNodes()
@@ -218,12 +218,10 @@ func (a *app) withoutAPI(name string) string {
 
 	slices.Sort(found)
 	found = slices.Compact(found)
-	return fmt.Sprintf("%s %s on this machine without an API: unless it is still starting, add this to the program, after kith.Start: %s",
-		phrase.List(found), either(len(found) == 1, "runs", "run"), startCall)
+	return fmt.Sprintf("%s %s on this machine without an API: read its log, because it may still wait for its cluster; "+
+		"a program that uses neither package replica nor package httpapi has no API",
+		phrase.List(found), either(len(found) == 1, "runs", "run"))
 }
-
-// startCall is the line that gives a program an API.
-const startCall = "httpapi.Start(ctx, node, httpapi.Config{})"
 
 // unreadable says which default directory this user may not read, "" if there is none.
 func (a *app) unreadable() string {

@@ -126,7 +126,7 @@ func TestNodeWithoutAPI(t *testing.T) {
 	file := writePeers(t, ".", "alpha")
 	node := m.start(kith.Config{Name: "alpha", Dir: filepath.Join(m.env["STATE_DIRECTORY"], "kith", "alpha")})
 
-	advice := fmt.Sprintf("alpha (process %d) runs on this machine without an API: unless it is still starting, add this to the program, after kith.Start: httpapi.Start(", os.Getpid())
+	advice := fmt.Sprintf("alpha (process %d) runs on this machine without an API: read its log", os.Getpid())
 	for _, line := range []string{"status", "backup file", "ui", "status --node alpha"} {
 		if r := m.kith(strings.Fields(line)...).want(t, exitUnreachable, advice); strings.Contains(r.err, "kith agent") {
 			t.Errorf("%s advises an agent: %s", line, r.err)

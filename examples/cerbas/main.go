@@ -1,7 +1,7 @@
 // Command cerbas replaces the server of Cerbas: it serves the same functions to the same clients,
 // through the Redis server in $KITH_REDIS_URL, by default redis://127.0.0.1:6379/1.
 //
-//	go run ./examples/cerbas &
+//	KITH_STANDALONE=1 go run ./examples/cerbas &
 //	python3 examples/redis-client/client.py redis://127.0.0.1:6379/1 sum '{"a": 3, "b": 4}'
 //	python3 examples/redis-client/client.py redis://127.0.0.1:6379/1 halt '{"delay": 1000}'
 //
@@ -22,7 +22,7 @@ import (
 )
 
 func main() {
-	name := flag.String("name", "", "name of this replica in peers.json; without that file, it runs alone")
+	name := flag.String("name", "", "name of this replica in peers.json")
 	flag.Parse()
 
 	if err := run(*name); err != nil {
@@ -43,7 +43,7 @@ func run(name string) error {
 		return err
 	}
 
-	cfg := replica.Config{Node: kith.Config{Name: name, Standalone: true, Problems: gateway.Problems}}
+	cfg := replica.Config{Node: kith.Config{Name: name, Problems: gateway.Problems}}
 	return replica.Run(ctx, cfg, func(_ context.Context, r *replica.Replica) error {
 		if err := register(r.Node(), halt); err != nil {
 			return err

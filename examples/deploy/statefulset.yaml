@@ -141,6 +141,8 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: KITH_STANDALONE # has an effect only if the list has one agent
+              value: "1"
             - name: KITH_ZONE
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}

@@ -1,5 +1,5 @@
 // Command replica joins the cluster that peers.json describes, and prints its members and how they
-// change. Without a peers.json it is a cluster of one.
+// change. To try one replica alone, set KITH_STANDALONE=1.
 package main
 
 import (

@@ -104,8 +104,8 @@ func TestOldTutorialProgram(t *testing.T) {
 	process.Run(t, exec.Command("go", test...))
 }
 
-// TestOldDeployProgram runs a replica from /etc/peers.json, on a host of its own. At a stop it is
-// unready but alive, and its state survives.
+// TestOldDeployProgram runs a replica from /etc/peers.json, on a host of its own. As the only entry,
+// it needs KITH_STANDALONE=1 for its first start. At a stop it is unready but alive, and its state survives.
 func TestOldDeployProgram(t *testing.T) {
 	long.Test(t)
 	s := newShell(t)
@@ -141,7 +141,12 @@ func TestOldDeployProgram(t *testing.T) {
 	process.Run(t, command("kith", "keygen", "--output", "/etc/shop.key"))
 	process.Run(t, command("kith", "peers", "add", "alpha", "--ip", "10.9.0.1", "--port", "6000", "--file", "/etc/peers.json"))
 
-	shop := process.Start(t, command(filepath.Join(binDir, "shop")))
+	waiting := process.Start(t, command(filepath.Join(binDir, "shop")))
+	wait.Until(t, "the replica names the upgrade step", func() bool { return waiting.Stderr.Contains("KITH_STANDALONE=1") })
+	probe("/readyz", "503")
+	waiting.Kill()
+
+	shop := process.Start(t, command("env", "KITH_STANDALONE=1", filepath.Join(binDir, "shop")))
 	probe("/readyz", "200")
 	await("", "kith", "set", "motd", "good morning")
 	sendSIGTERM(t, shop)

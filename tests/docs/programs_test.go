@@ -142,7 +142,7 @@ func (s sandbox) start(t *testing.T, executable string, args ...string) *log {
 	cmd := exec.Command(executable, args...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{
-		"HOME=" + s.dir, "STATE_DIRECTORY=" + s.dir, "PEERS_PATH=peers.json",
+		"HOME=" + s.dir, "STATE_DIRECTORY=" + s.dir, "PEERS_PATH=peers.json", "KITH_STANDALONE=1",
 		"NAME=" + s.name, "ADDR=" + s.addr, "HEALTH=" + s.health,
 	}
 	if _, err := cmd.StdinPipe(); err != nil {

@@ -50,7 +50,7 @@ func TestDeployGuide(t *testing.T) {
 			s := newSite(t, files)
 			s.follow(guide, "2. Install it")
 			s.follow(guide, sections...)
-			s.follow(guide, "4. Start", "5. Prevent a second cluster")
+			s.follow(guide, "4. Start")
 			s.checkCluster()
 
 			if name == "file" {

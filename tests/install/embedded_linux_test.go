@@ -39,10 +39,9 @@ func (s system) startShopsFromFile() {
 	s.failedStart("when the network is up")
 
 	s.t.Log("the machine has another address before its own")
-	s.run("ip -n shop1 address add 10.2.0.1/24 dev eth0; systemctl restart shop@1")
-	s.await(atShop + "doctor | grep '^notice.*standalone beside /etc/peers.json'")
+	s.run("ip -n shop1 address add 10.2.0.1/24 dev eth0")
+	s.failedStart("no peer has this host's name or one of its addresses")
 	s.run("for i in 1 2 3; do ip -n shop$i address add 10.1.0.$i/24 dev eth0; done")
-	s.await(atShop + "status | grep 'restart it to join them'")
 
 	s.run(s.advice(s.failedStart("/etc/key: permission denied")))
 	s.restartShops()

@@ -22,11 +22,11 @@ const (
 	notRoots     = "find /etc/kith /var/lib/kith ! -user root -o ! -group root"
 )
 
-// addFlags adds flags to the agent, as "systemctl edit kith" does.
+// addFlags adds --standalone and further flags to the agent, as "systemctl edit kith" does.
 func (s system) addFlags(flags string) {
 	s.t.Helper()
 	s.run(`mkdir -p /etc/systemd/system/kith.service.d
-		printf '%s\n' '[Service]' ExecStart= 'ExecStart=/usr/bin/kith agent --dir /var/lib/kith --write-peers ` + flags + `' \
+		printf '%s\n' '[Service]' ExecStart= 'ExecStart=/usr/bin/kith agent --dir /var/lib/kith --write-peers --standalone ` + flags + `' \
 			>/etc/systemd/system/kith.service.d/override.conf
 		systemctl daemon-reload`)
 }

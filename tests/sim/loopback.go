@@ -22,7 +22,7 @@ func IsolatedEnv(t *testing.T) string {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	profile.Set(t, dir)
-	for _, name := range []string{"PEERS_PATH", "PEERS_SYNC_URL", "PEERS_SYNC_APIKEY", "PEERS_SYNC_TOKEN", "KITH_KEY_FILE", "STATE_DIRECTORY", "XDG_STATE_HOME"} {
+	for _, name := range []string{"PEERS_PATH", "PEERS_SYNC_URL", "PEERS_SYNC_APIKEY", "PEERS_SYNC_TOKEN", "KITH_KEY_FILE", "KITH_STANDALONE", "STATE_DIRECTORY", "XDG_STATE_HOME"} {
 		t.Setenv(name, "")
 	}
 	t.Setenv("STATE_DIRECTORY", filepath.Join(dir, "state"))
@@ -45,14 +45,25 @@ func LoopbackPeers(t *testing.T, names ...string) *peers.Peers {
 }
 
 // StartNode starts a node that closes with the test. It does not wait until the node is ready.
+// The node may form a cluster alone.
 func StartNode(t *testing.T, cfg kith.Config) *kith.Node {
 	t.Helper()
-	node, err := kith.Start(t.Context(), cfg)
+	node, err := kith.Start(t.Context(), mayRunAlone(t, cfg))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { node.Close() })
 	return node
+}
+
+// mayRunAlone makes a node standalone. Without IsolatedEnv, the only entry of a list also gets a
+// directory that ends with the test.
+func mayRunAlone(t *testing.T, cfg kith.Config) kith.Config {
+	cfg.Standalone = true
+	if len(cfg.Peers.Sorted()) == 1 && !cfg.Observer && cfg.Dir == "" && os.Getenv("STATE_DIRECTORY") == "" {
+		cfg.Dir = t.TempDir()
+	}
+	return cfg
 }
 
 // StartAll starts a node for each peer of the list, all at the same time.
@@ -64,7 +75,7 @@ func StartAll(t *testing.T, list *peers.Peers, configure func(i int, cfg *kith.C
 		wg.Go(func() {
 			cfg := kith.Config{Name: p.Name, Peers: list.Clone()}
 			configure(i, &cfg)
-			node, err := kith.Start(t.Context(), cfg)
+			node, err := kith.Start(t.Context(), mayRunAlone(t, cfg))
 			if err != nil {
 				t.Errorf("%s: %v", p.Name, err)
 				return

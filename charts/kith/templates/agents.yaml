@@ -85,6 +85,8 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: KITH_STANDALONE # has an effect only if the list has one agent
+              value: "1"
             {{- include "kith.zone" . | nindent 12 }}
             - name: KITH_MAINTENANCE # this ConfigMap exists only during a restore or recovery
               valueFrom:

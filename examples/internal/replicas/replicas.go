@@ -124,7 +124,7 @@ func Await(t testing.TB, what string, ok func() bool) {
 // environment returns the environment variables of the example.
 func environment(dir string) []string {
 	return []string{
-		runExample + "=1", "HOME=" + dir, "PATH=" + os.Getenv("PATH"),
+		runExample + "=1", "KITH_STANDALONE=1", "HOME=" + dir, "PATH=" + os.Getenv("PATH"),
 		"PEERS_PATH=" + filepath.Join(dir, "peers.json"), fmt.Sprintf("STATE_DIRECTORY=%s", dir),
 	}
 }

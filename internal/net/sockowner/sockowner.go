@@ -17,7 +17,7 @@ import (
 
 // Rule explains a refusal, and names the remedies. It fits into an ERROR command of ZMTP.
 const Rule = "a node without a cluster key serves only its own user and root; " +
-	"give the nodes a key, or let everyone in with Config.Insecure (kith agent --insecure)"
+	"give the nodes a key, or let everyone in with Config.Insecure (--insecure)"
 
 var (
 	// ErrClosed means that no process has the other end any more.

@@ -17,7 +17,7 @@ type LeftBehind struct {
 // leftBehind adds a warning if the node may have missed its state by mistake, and otherwise a notice.
 func (d *diagnosis) leftBehind(self string, l LeftBehind) {
 	const empty = "this node has started empty, and %s has the state of an earlier node at its port: " +
-		"to use that state, restart it with Config.Dir (kith agent --dir %s); otherwise remove that directory"
+		"to use that state, restart it with Config.Dir (--dir %s); otherwise remove that directory"
 
 	switch {
 	case l.Dir == "":

@@ -3,8 +3,10 @@ package locate
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -75,7 +77,7 @@ func (s service) deploy(m *machine) (settings []string) {
 }
 
 // Whatever changes between two starts, a node that keeps its port uses its state, stops, or warns
-// because the operator has configured a directory or replaced both label and key.
+// because the operator has configured a directory.
 func TestNeverEmptyBesideState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pick := func(values ...string) string { return rapid.SampledFrom(values).Draw(t, "value") }
@@ -99,7 +101,7 @@ func TestNeverEmptyBesideState(t *testing.T) {
 			change()
 		}
 		first := m.start(s.deploy(m))
-		if first.err != nil || first.Source == Standalone {
+		if first.err != nil {
 			return // it has neither a file nor a server
 		}
 
@@ -111,12 +113,10 @@ func TestNeverEmptyBesideState(t *testing.T) {
 			settings := s.deploy(m)
 			injure(m, s, pick(faults...))
 
-			last := m.runs[first.Dir.Path]
 			switch o := m.start(settings); {
 			case o.err != nil, o.Dir.Path == first.Dir.Path:
-			case s.state+s.dir == "" && !o.replaces(last):
+			case s.state+s.dir == "":
 				t.Fatalf("%+v starts with %q, and its state is in %s", s, o.Dir.Path, first.Dir.Path)
-			case o.Source == Standalone: // it has no list, and its parent has no state
 			case o.LeftBehind.Dir != first.Dir.Path:
 				t.Fatalf("%+v starts in %q without a warning", s, o.Dir.Path)
 			default:
@@ -211,12 +211,36 @@ func TestJoinerBesideFileInEtc(t *testing.T) {
 	}
 }
 
-// A standalone node halts for a file that lists it, so it must not watch one that a restart would skip.
-func TestStandaloneBesideOtherLabelInEtc(t *testing.T) {
-	m := newMachine()
-	m.do("file /etc/peers.json shop/1:6000")
-	if o := m.start([]string{"cluster=web"}); o.Source != Standalone || slices.Contains(o.Searched, abs("/etc/peers.json")) {
-		t.Errorf("source %v, watches %q, error %v", o.Source, o.Searched, o.err)
+func TestErrorWithoutList(t *testing.T) {
+	order := regexp.MustCompile(`(?s)^[^\n]*(\n[^\n]*)? /etc/peers\.json.*PEERS_SYNC_URL.*KITH_STANDALONE=1`)
+	for _, settings := range []string{"", "dir=/srv/data", "path=/srv/none.json", "cluster=shop"} {
+		err := newMachine().start(strings.Fields(settings)).err
+		if !errors.Is(err, ErrNoPeers) || !errors.Is(err, fs.ErrNotExist) || !order.MatchString(err.Error()) {
+			t.Errorf("%q: %v", settings, err)
+		}
+	}
+}
+
+// A refusal names the setting with which the node continues as the same member, with the same key.
+func TestRefusalsNameTheSetting(t *testing.T) {
+	for name, tt := range map[string]struct{ before, start, want, remedy string }{
+		"a stray key":          {"server /a 1:6000;start url=/a;key /home/u/.kith/key k2", "url=/a", "KITH_KEY_FILE=", "keyfile=/etc/kith/key"},
+		"the key is not found": {"file /etc/kith/peers.json 1:6000;start;file /srv/own.json 1:6000", "path=/srv/own.json dir=/var/lib/kith/kith/alpha insecure", "KITH_KEY_FILE=", "keyfile=/etc/kith/key"},
+		"a stray file":         {"file /etc/kith/peers.json shop/1:6000;start;file /srv/peers.json web/1:6100", "insecure", "PEERS_PATH=", "path=/etc/kith/peers.json"},
+		"another label":        {"file /etc/kith/peers.json shop/1:6000;start;file /etc/kith/peers.json eu/1:6000", "", "Config.Dir", "dir=/var/lib/kith/shop/alpha"},
+	} {
+		m := newMachine()
+		for step := range strings.SplitSeq("key /etc/kith/key k1;"+tt.before, ";") {
+			m.do(step)
+		}
+
+		_, path, _ := strings.Cut(tt.remedy, "=")
+		if err := m.start(strings.Fields(tt.start)).err; err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), abs(path)) {
+			t.Errorf("%s: got %v, want %s and %s", name, err, tt.want, path)
+		}
+		if o := m.start(strings.Fields(tt.start + " " + tt.remedy)); o.err != nil || !o.kept || o.Key.Key != m.names["k1"] {
+			t.Errorf("%s: the remedy gives %q, error %v", name, m.describe(o), o.err)
+		}
 	}
 }
 
@@ -266,40 +290,21 @@ func TestEntry(t *testing.T) {
 	}
 }
 
-func TestCompare(t *testing.T) {
-	for pair, want := range map[string]Verdict{
-		"1:6000 1:6000":          Mine,
-		"1:6000 2:6000":          Mine,
-		"shop/1:6000 1:6000":     Mine,
-		"shop/1:6000 eu/1:6000":  Unknown,
-		"1:6000 11:6000":         Unknown,
-		"1:6000 11:6100":         Unknown,
-		"1:6000 none":            Unknown,
-		"1:6000 1:6100":          Foreign,
-		"shop/1:6000 11:6000":    Foreign,
-		"shop/1:6000 eu/11:6000": Foreign,
+func TestOtherCluster(t *testing.T) {
+	for pair, want := range map[string]bool{
+		"1:6000 1:6000":          false,
+		"1:6000 2:6000":          false,
+		"shop/1:6000 eu/1:6000":  false,
+		"1:6000 11:6000":         false,
+		"1:6000 11:6100":         false,
+		"1:6000 1:6100":          true,
+		"shop/1:6000 11:6000":    true,
+		"shop/1:6000 eu/11:6000": true,
 	} {
 		a, b, _ := strings.Cut(pair, " ")
-		if got, back := Compare(parseList(a), parseList(b)), Compare(parseList(b), parseList(a)); got != want || back != want {
+		if got, back := OtherCluster(parseList(a), parseList(b)), OtherCluster(parseList(b), parseList(a)); got != want || back != want {
 			t.Errorf("%s: %v and %v, want %v", pair, got, back, want)
 		}
-	}
-}
-
-// A node with a server takes the key of a searched place only if it cannot run without one.
-func TestSearchForKey(t *testing.T) {
-	m := newMachine()
-	m.do("key /etc/kith/key k1")
-	m.do("server /a 1:6000")
-	if o := m.start([]string{"url=/a", "insecure"}); o.err != nil || !o.Key.Key.IsZero() {
-		t.Errorf("with Insecure: key %q, error %v", o.Key.Path, o.err)
-	}
-
-	m.served["/a"].Peers[1].IPAddr = "127.0.0.1"
-	f := m.survey([]string{"url=/a", "dir=/srv/data"})
-	f.Name, f.Served = "bravo", m.ask(f)
-	if d, err := Decide(f); err != nil || !d.Key.Key.IsZero() {
-		t.Errorf("on loopback: key %q, error %v", d.Key.Path, err)
 	}
 }
 

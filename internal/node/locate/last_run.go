@@ -14,11 +14,13 @@ import (
 // lastList returns the last valid list of this member, which has had the peers file at path or the
 // same server. It returns nil if there is none, or if several directories may be its own.
 func (f Facts) lastList(path string) *peers.Peers {
+	fits := func(r Run) bool { return !conflict(f.Cluster, r.Cluster) && !f.isOtherKey(r.Key) }
 	runs := filter(f.Runs, func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() && (f.used(r, path) || f.URL != "") })
-	if len(runs) == 0 { // the URL is new, gone, or has new credentials
-		runs = filter(f.Runs, func(r Run) bool {
-			return (f.used(r, path) || agree(r.Record.Origin, f.origin())) && !conflict(f.Cluster, r.Cluster) && !f.isOtherKey(r.Key)
-		})
+	if len(runs) == 0 { // the URL has new credentials
+		runs = filter(f.Runs, func(r Run) bool { return fits(r) && agree(r.Record.Origin, f.origin()) })
+	}
+	if len(runs) == 0 { // the URL is new, or gone
+		runs = filter(f.Runs, func(r Run) bool { return fits(r) && f.used(r, path) })
 	}
 
 	var found []*peers.Peers

@@ -2,6 +2,7 @@ package locate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -118,9 +119,14 @@ func (f Facts) fromFile(found Choice) (Decision, error) {
 }
 
 func (f Facts) fileError(path string, file File) error {
-	if f.Named == "" && (file.Refused || file.Alien || path == f.Last) {
-		return fmt.Errorf("kith: %w\nif %s is this node's peers file, it must be valid and readable for this user; "+
-			"otherwise name the right file with $PEERS_PATH or Config.PeersPath (--peers)", file.Err, path)
+	const otherwise = "name the peers file with $PEERS_PATH or Config.PeersPath (--peers)"
+
+	switch {
+	case f.Named != "":
+	case path == f.Last && errors.Is(file.Err, fs.ErrPermission):
+		return fmt.Errorf("kith: %w\nif that is this node's peers file, run `chmod a+r %s`; otherwise %s", file.Err, path, otherwise)
+	case path == f.Last || file.Refused || file.Alien:
+		return fmt.Errorf("kith: %w\nif %s belongs to another program, %s", file.Err, path, otherwise)
 	}
 	return fmt.Errorf("kith: %w", file.Err)
 }

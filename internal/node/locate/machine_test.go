@@ -24,7 +24,7 @@ type machine struct {
 	Identity
 	files   map[string]File
 	keys    map[string]Key
-	runs    map[string]Run // by directory, or by the record of an observer
+	runs    map[string]Run // by directory
 	served  map[string]*peers.Peers
 	names   map[string]clusterkey.Key
 	cluster clusterkey.Key // of the members that an observer reaches
@@ -134,9 +134,6 @@ func (m *machine) survey(settings []string) Facts {
 		Parent:      abs(cmp.Or(set["state"], "/var/lib/kith")),
 		ParentIsSet: set["state"] != "",
 	}
-	if f.Dir != "" || f.Observer {
-		f.ClusterSign = "a setting"
-	}
 	if set["url"] != "" {
 		f.URL, f.APIKey = "http://server"+set["url"], "test"
 	}
@@ -144,11 +141,11 @@ func (m *machine) survey(settings []string) Facts {
 		f.GivenKey = new(m.keys[abs(set["keyfile"])])
 	}
 
-	if f.Places = []string{f.Named}; f.Named == "" {
-		f.Places, f.Last = nil, abs("/etc/peers.json")
-		for _, dir := range []string{cmp.Or(set["cwd"], "/srv"), home + "/.kith", home + "/.fluidfs", "/etc/kith", "/etc/fluidfs"} {
-			f.Places = append(f.Places, abs(filepath.Join(dir, fileName)))
-		}
+	for _, dir := range []string{cmp.Or(set["cwd"], "/srv"), home + "/.kith", home + "/.fluidfs", "/etc/kith", "/etc/fluidfs"} {
+		f.Standard = append(f.Standard, abs(filepath.Join(dir, fileName)))
+	}
+	if f.Etc, f.Places = abs("/etc/peers.json"), []string{f.Named}; f.Named == "" {
+		f.Places, f.Last = f.Standard, f.Etc
 	}
 	if i := slices.IndexFunc(f.Places, m.has); i >= 0 {
 		f.Found = f.Places[i]
@@ -164,9 +161,8 @@ func (m *machine) has(path string) bool {
 }
 
 func (m *machine) addRuns(f *Facts) {
-	if run, ok := m.runs[f.recordFile()]; ok {
-		run.Base.Read = m.files[f.privateCopy(run.Server)].List
-		f.Runs = append(f.Runs, run)
+	if f.Observer {
+		return
 	}
 	if _, ok := m.runs[f.Dir]; f.Dir != "" && !ok {
 		f.Runs = append(f.Runs, Run{Dir: f.Dir})
@@ -191,7 +187,10 @@ func (m *machine) ask(f Facts) *Served {
 	path, _, _ := strings.Cut(strings.TrimPrefix(f.URL, "http://server"), "?")
 	answer := m.served[path]
 
-	copies := f.Copies(answer)
+	copies := f.Copies()
+	if answer == nil {
+		copies = f.StandIns()
+	}
 	newest := copies[0]
 	for _, path := range copies {
 		if m.files[path].List != nil && (m.files[newest].List == nil || m.files[path].Written.After(m.files[newest].Written)) {
@@ -226,8 +225,10 @@ func (m *machine) start(settings []string) outcome {
 	switch {
 	case err != nil || d.DirErr != nil:
 		return outcome{err: cmp.Or(err, d.DirErr)}
+	case f.Observer && d.Key.Key != m.cluster:
+		return outcome{err: errors.New("wrong key")}
 	case f.Observer:
-		return m.observe(d)
+		return outcome{Decision: d}
 	case d.Source != Standalone && d.Key.Key.IsZero() && !f.Insecure && !d.Self.IsLoopback():
 		return outcome{err: errors.New("no key")}
 	}
@@ -237,19 +238,6 @@ func (m *machine) start(settings []string) outcome {
 		m.runs[d.Dir.Path] = Run{Node: d.Owner, Base: peerlist.Base{Read: d.List, Agreed: d.Start}, ClusterID: "id"}
 	}
 	return outcome{Decision: d, kept: kept}
-}
-
-func (m *machine) observe(d Decision) outcome {
-	for _, d.Key = range append([]Key{d.Key}, d.OtherKeys...) {
-		if d.Key.Key != m.cluster {
-			continue
-		}
-		if d.RecordFile != "" {
-			m.runs[d.RecordFile] = Run{Node: d.ObserverRecord()}
-		}
-		return outcome{Decision: d}
-	}
-	return outcome{err: errors.New("wrong key")}
 }
 
 func (m *machine) describe(o outcome) string {

@@ -9,10 +9,11 @@ import (
 
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/peers"
 )
 
-// lockedDisk notes each attempt to lock a file. It implements only Lock.
+// lockedDisk notes each attempt to lock a file.
 type lockedDisk struct {
 	disk.FS
 	held   bool
@@ -38,7 +39,7 @@ func TestResolveProbesOnlyWhatDecides(t *testing.T) {
 	}
 
 	for held, want := range map[bool]error{false: ErrUnclear, true: nil} {
-		files := &lockedDisk{held: held}
+		files := &lockedDisk{FS: memdisk.New().Mount(), held: held}
 		d, err := Resolve(f, files)
 		if err != nil || !errors.Is(d.DirErr, want) || !slices.Equal(files.probed, []string{"namesake"}) {
 			t.Errorf("held %v: probed %v; errors %v and %v", held, files.probed, err, d.DirErr)

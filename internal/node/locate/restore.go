@@ -126,6 +126,6 @@ func (f Facts) passedOver(r restore, own string) error {
 		os.Geteuid(), phrase.Operands(dirs...), phrase.Word(r.Dir), phrase.Operands(r.Files...), phrase.Word(own))
 
 	return fmt.Errorf("kith: state directory: %w: %s has a restore for %s, but the node looks in %s: "+
-		"to begin a new cluster with the restore, run `%s`, or set Config.Dir (kith agent --dir %s); %s",
+		"to begin a new cluster with the restore, run `%s`, or set Config.Dir (--dir %s); %s",
 		ErrUnclear, r.Dir, r.Name, own, move, phrase.Word(r.Dir), discard)
 }

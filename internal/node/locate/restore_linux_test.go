@@ -101,8 +101,6 @@ func TestStartBesideRestore(t *testing.T) {
 		"another service's label":  {content: "mailer/alpha=other-label", dir: "kith/alpha"},
 		"another configured label": {content: "dev/alpha=restore", Settings: Settings{Cluster: "test"}, dir: "test/alpha"},
 		"another's is unfinished":  {content: "mailer/alpha/recovery=other-port", dir: "kith/alpha"},
-		"alone beside a neighbor":  {content: "kith/alpha=other-port", Settings: Settings{Peers: single}},
-		"alone, a neighbor above":  {content: ".=other-label", Settings: Settings{Peers: single}},
 		"used by another node":     {content: ".=restore .=owner", dir: "kith/alpha"},
 		"no restore":               {content: ".=alone", dir: "kith/alpha"},
 		"set aside":                {content: "alpha.old=restore", dir: "kith/alpha"},
@@ -158,28 +156,27 @@ func TestStartBesideRestore(t *testing.T) {
 	}
 }
 
-func TestRestoredNodeTakesShortAnswer(t *testing.T) {
-	parent, etc := t.TempDir(), filepath.Join(t.TempDir(), "peers.json")
-	t.Setenv("STATE_DIRECTORY", parent)
-	three := pairAt(6000)
-	three.Peers = append(three.Peers, &peers.Peer{PID: 3, Name: "charlie", IPAddr: "192.0.2.3", Port: 6000})
-	if err := three.Dump(etc); err != nil {
-		t.Fatal(err)
-	}
+// An operator whose program has no setting for the directory can run the command in the error.
+func TestCommandAdoptsPartialMatch(t *testing.T) {
+	for _, former := range []statedir.Node{{Cluster: "shop"}, {Key: "other", Peers: "/gone.json"}} {
+		parent, fs := filepath.Join(t.TempDir(), "the state"), disk.System{}
+		t.Setenv("STATE_DIRECTORY", parent)
+		former.Name, former.Address = "alpha", pairAt(6000).Peers[0].ControlEndpoint()
+		dir := Facts{Parent: parent}.defaultDir(former)
+		if err := errors.Join(furnish(dir, "alone"), statedir.Claim(fs, dir, former)); err != nil {
+			t.Fatal(err)
+		}
 
-	check := func() error {
-		f := Facts{Settings: Settings{Identity: Identity{Name: "alpha"}, Insecure: true}}
-		f.URL, f.Last, f.Default = "http://192.0.2.9/peers", etc, filepath.Join(parent, "peers.json")
-		return CheckFirstAnswer(f.Refresh(disk.System{}), disk.System{}, &peers.Peers{Peers: three.Peers[:1]})
-	}
-	if err := check(); !errors.Is(err, peers.ErrShrink) {
-		t.Fatalf("a new node: got %v, want a refusal", err)
-	}
-
-	if err := furnish(filepath.Join(parent, "kith", "alpha"), "restore"); err != nil {
-		t.Fatal(err)
-	}
-	if err := check(); err != nil {
-		t.Errorf("a restored node: %v", err)
+		f := Facts{Settings: Settings{Identity: Identity{Name: "alpha"}, Peers: pairAt(6000)}}
+		d, _ := Resolve(f.Refresh(fs), fs)
+		if !errors.Is(d.DirErr, ErrUnclear) {
+			t.Fatalf("beside %+v: directory %q, error %v", former, d.Dir.Path, d.DirErr)
+		}
+		if out, err := exec.Command("sh", "-c", strings.Split(d.DirErr.Error(), "`")[1]).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v: %s", d.DirErr, err, out)
+		}
+		if d, err := Resolve(f.Refresh(fs), fs); err != nil || d.DirErr != nil || !exists(filepath.Join(d.Dir.Path, "log")) {
+			t.Errorf("after the command: directory %q, errors %v and %v", d.Dir.Path, err, d.DirErr)
+		}
 	}
 }

@@ -147,7 +147,7 @@ func (f Facts) checkDir(d Decision) error {
 		return nil
 	}
 	return fmt.Errorf("kith: state directory %s: %w: it was used by %s in cluster %q, and this node is in cluster %q; "+
-		"give this node another directory with Config.Dir (kith agent --dir), or restore the name of the cluster; "+
+		"give this node another directory with Config.Dir (--dir), or restore the name of the cluster; "+
 		"if the cluster has a new label, run `rm %s`", d.Dir.Path, ErrOtherCluster, former.Name, former.Cluster, d.Owner.Cluster,
 		phrase.Operands(filepath.Join(d.Dir.Path, statedir.OwnerFile)))
 }

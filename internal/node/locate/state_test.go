@@ -27,10 +27,12 @@ func run(fs disk.FS, cluster statedir.Node, text string) (dirs []string, err err
 	}
 
 	for _, p := range list.Peers {
-		f := Facts{Settings: Settings{Durable: true}, Parent: filepath.FromSlash("/state")}
+		f := Facts{Parent: filepath.FromSlash("/state")}
 		found, unowned, _ := statedir.Scan(fs, f.Parent)
 		for _, dir := range found {
-			f.Runs = append(f.Runs, readRun(fs, dir))
+			run := readRun(fs, dir)
+			run.ClusterID = "id"
+			f.Runs = append(f.Runs, run)
 		}
 		f.Unowned = unowned
 
@@ -73,18 +75,18 @@ func TestSameMachine(t *testing.T) {
 		"addresses exchanged":       {first: project, second: project, before: "a@1 b@2 c@3", after: "a@2 b@1 c@3", want: "0 1 2"},
 		"names shifted, last first": {first: project, second: project, before: "n1@1 n2@2 n3@3", after: "n2@3 n1@2 n0@1", want: "2 1 0"},
 		"names exchanged":           {first: project, second: project, before: "a@1 b@2", after: "b@1 a@2", want: "1 0"},
-		"shifted and moved":         {first: project, second: project, before: "n1@1 n2@2 n3@3", after: "n0@7 n1@8 n2@9", want: "2 0 1"},
-		"one renamed and moved":     {first: project, second: project, before: "a@1", after: "x@9", want: "0"},
+		"shifted and moved":         {first: project, second: project, before: "n1@1 n2@2 n3@3", after: "n0@7 n1@8 n2@9", err: ErrUnclear},
+		"one renamed and moved":     {first: project, second: project, before: "a@1", after: "x@9", err: ErrUnclear},
 		"all renamed and moved":     {first: project, second: project, before: "a@1 b@2 c@3", after: "x@7 y@8 z@9", err: ErrUnclear},
 		"one more":                  {first: project, second: project, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3 d@4", want: "0 1 2 -"},
 		"another project":           {first: project, second: statedir.Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3", want: "- - -"},
 		"another port, too":         {first: project, second: statedir.Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@7 b@8 c@9", want: "- - -"},
 		"the file moved":            {first: statedir.Node{Peers: gone}, second: project, before: "a@1 b@2", after: "a@1 b@2", err: ErrUnclear},
-		"a name for the cluster":    {first: project, second: statedir.Node{Peers: file, Cluster: "shop"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
+		"a name for the cluster":    {first: project, second: statedir.Node{Peers: file, Cluster: "shop"}, before: "a@1 b@2", after: "a@1 b@2", err: ErrUnclear},
 		"a key for it":              {first: project, second: statedir.Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
 		"file moved, with a key":    {first: statedir.Node{Peers: gone, Key: "k"}, second: statedir.Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@7 b@8", want: "0 1"},
 		"clusters with names":       {first: statedir.Node{Cluster: "shop", Peers: file}, second: statedir.Node{Cluster: "blog", Peers: file}, before: "a@1 b@2", after: "a@7 b@8", want: "- -"},
-		"another label":             {first: statedir.Node{Cluster: "shop", Peers: file}, second: statedir.Node{Cluster: "blog", Peers: file}, before: "a@1 b@2", after: "b@2 a@1", want: "1 0"},
+		"another label":             {first: statedir.Node{Cluster: "shop", Peers: file}, second: statedir.Node{Cluster: "blog", Peers: file}, before: "a@1 b@2", after: "a@1 b@2", err: ErrUnclear},
 		"a list in the program":     {before: "a@1 b@2", after: "x@1 y@2", want: "0 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,7 +101,7 @@ func TestSameMachine(t *testing.T) {
 					t.Fatalf("got %v, want %v", err, tc.err)
 				}
 				if tc.err != nil {
-					if !strings.Contains(filepath.ToSlash(err.Error()), "/state/kith/a") || !strings.Contains(err.Error(), "--dir") {
+					if !strings.Contains(filepath.ToSlash(err.Error()), "/state/") || !strings.Contains(err.Error(), "--dir") {
 						t.Errorf("the error lacks the remedy: %v", err)
 					}
 					return

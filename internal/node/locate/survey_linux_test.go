@@ -23,8 +23,8 @@ func TestKeyInPipe(t *testing.T) {
 	t.Setenv("KITH_KEY_FILE", path)
 	t.Setenv("STATE_DIRECTORY", t.TempDir())
 
-	if got := FindLocal("", nil).Key.Path; got != path || !BelongsToCluster("alpha") {
-		t.Errorf("a command finds the key %q, or no sign of a cluster", got)
+	if got := FindLocal("", nil).Key.Path; got != path {
+		t.Errorf("a command finds the key %q", got)
 	}
 	if got := Survey(Settings{}, disk.System{}).GivenKey; got.Key != key {
 		t.Errorf("the node has no key: %v", got.Err)

@@ -3,7 +3,6 @@ package locate
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -54,92 +53,6 @@ func TestWrongAddressCostsNeitherKeyNorEntry(t *testing.T) {
 	}
 }
 
-// pairOf returns a list with this label, of a peer with this name and bravo.
-func pairOf(label, name, ip string, port uint16) *peers.Peers {
-	return &peers.Peers{Info: map[string]any{"cluster": label}, Peers: []*peers.Peer{
-		{PID: 1, Name: name, IPAddr: ip, Port: port},
-		{PID: 2, Name: "bravo", IPAddr: ip, Port: port + 1},
-	}}
-}
-
-// Release 0.11.0 has run such a list without a key, and a node with one could not join its nodes.
-func TestLoopbackListTakesNoKeyOfOtherRuns(t *testing.T) {
-	for _, earlier := range []struct{ label, name string }{{"trial", "alpha"}, {"dev", "retired"}} {
-		start := func(m *machine, list *peers.Peers) outcome {
-			m.served["/list"], m.Name = list, list.Peers[0].Name
-			return m.start([]string{"url=/list"})
-		}
-		local := pairOf("dev", "alpha", "127.0.0.1", 6100)
-
-		m, keyless := newMachine(), newMachine()
-		m.do("key /etc/kith/key k1")
-		if o := start(m, pairOf(earlier.label, earlier.name, "10.9.0.1", 6000)); o.err != nil || o.Key.Key.IsZero() {
-			t.Fatalf("the first start gives %q, error %v", m.describe(o), o.err)
-		}
-		start(keyless, local)
-		maps.Copy(m.runs, keyless.runs)
-
-		if o := start(m, local); !o.Key.Key.IsZero() || !o.kept || o.err != nil {
-			t.Errorf("beside a run of %v, the start gives %q, error %v", earlier, m.describe(o), o.err)
-		}
-	}
-}
-
-// The edit that puts the node on loopback also changes its name, or the label of its cluster.
-func TestLoopbackListKeepsKeyOfRenamedNode(t *testing.T) {
-	for _, edited := range []*peers.Peers{pairOf("dev", "renamed", "127.0.1.1", 6000), pairOf("other", "alpha", "127.0.1.1", 6000)} {
-		m := newMachine()
-		m.do("key /etc/kith/key k1")
-		for _, list := range []*peers.Peers{pairOf("dev", "alpha", "10.9.0.1", 6000), edited} {
-			m.served["/list"], m.Name = list, list.Peers[0].Name
-			if o := m.start([]string{"url=/list"}); o.err != nil || o.Key.Key != m.names["k1"] {
-				t.Errorf("the start of %s in %s gives %q, error %v", m.Name, label(list), m.describe(o), o.err)
-			}
-		}
-	}
-}
-
-// The members have directories of their own, so the machine shows only the run of an earlier cluster.
-func TestNewcomerTakesNoKeyOfEarlierCluster(t *testing.T) {
-	for _, settings := range [][]string{{"url=/list", "observer"}, {"url=/list"}} {
-		m := newMachine()
-		m.do("key /etc/kith/key k1")
-		m.served["/list"], m.Name = pairOf("trial", "alpha", "10.9.0.1", 6000), "alpha"
-		m.start([]string{"url=/list"})
-
-		m.served["/list"], m.Name = pairOf("dev", "alpha", "127.0.0.1", 6100), "bravo"
-		if o := m.start(settings); o.err != nil || !o.Key.Key.IsZero() {
-			t.Errorf("the start with %v gives %q, error %v", settings, m.describe(o), o.err)
-		}
-	}
-}
-
-// A cluster has moved to loopback. Release 0.11.0 has dropped the key there, and this release keeps it.
-// Either way, a peer that has not run since the move does not decide for the others.
-func TestLoopbackClusterStaysWithOrWithoutKey(t *testing.T) {
-	for _, moved := range []struct{ setting, key string }{{"insecure", "-"}, {"", "k1"}} {
-		m := newMachine()
-		m.do("key /etc/kith/key k1")
-		start := func(name, setting string) outcome {
-			m.Name = name
-			return m.start([]string{"url=/list", setting})
-		}
-
-		m.served["/list"] = trioAt("10.9.0.1", "10.9.0.1", "10.9.0.1")
-		start("alpha", "")
-		start("charlie", "")
-		m.served["/list"] = trioAt("127.0.0.1", "127.0.0.1", "127.0.0.1")
-		start("alpha", moved.setting)
-		m.cluster = m.names[moved.key]
-
-		for _, node := range []struct{ name, setting string }{{"alpha", ""}, {"bravo", ""}, {"", "observer"}} {
-			if o := start(node.name, node.setting); o.err != nil || o.Key.Key != m.cluster {
-				t.Errorf("with the key %s, the start of %v gives %q, error %v", moved.key, node, m.describe(o), o.err)
-			}
-		}
-	}
-}
-
 // The list has moved to loopback, and alpha, which has a key, has not restarted yet.
 func TestNodesBesideMovedPeerTakeItsKey(t *testing.T) {
 	moved := trioAt("127.0.0.1", "127.0.0.1", "127.0.0.1")
@@ -178,28 +91,8 @@ func TestLoopbackEntryAmongHostNamesCostsNoKey(t *testing.T) {
 	}
 }
 
-func TestNeedsKey(t *testing.T) {
-	own := []netip.Addr{netip.MustParseAddr("10.9.0.1")}
-	for _, test := range []struct {
-		name string
-		ips  []string
-		want bool
-	}{
-		{"alpha", []string{"10.9.0.1", "10.9.0.2", "127.0.1.1"}, true},
-		{"charlie", []string{"10.9.0.4", "10.9.0.2", "127.0.1.1"}, true},
-		{"alpha", []string{"10.9.0.1", "127.0.0.1", "127.0.0.1"}, true},
-		{"bravo", []string{"10.9.0.1", "127.0.0.1", "127.0.0.1"}, false}, // all may share this machine
-		{"alpha", []string{"127.0.0.1", "127.0.0.1", "127.0.0.1"}, false},
-	} {
-		f := Facts{Settings: Settings{Identity: Identity{Name: test.name, Addresses: own}}}
-		if got := f.needsKey(trioAt(test.ips...)); got != test.want {
-			t.Errorf("%s of %v: got %t", test.name, test.ips, got)
-		}
-	}
-}
-
 func TestFirstStartNamesSharedAddress(t *testing.T) {
-	const askName = "set Config.Name (kith agent --name) to one of"
+	const askName = "set Config.Name (--name) to one of"
 	id := Identity{Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.1"), netip.MustParseAddr("172.17.0.1")}}
 
 	for _, test := range []struct {

@@ -106,7 +106,7 @@ func record(facts locate.Facts, self *endpoint.Config) error {
 	}
 	for _, run := range facts.Runs {
 		if run.Dir == d.Dir.Path && !isEmpty(run) {
-			return fmt.Errorf("%s has the state of an earlier run: name it with Config.Dir (kith agent --dir), or move it away", run.Dir)
+			return fmt.Errorf("%s has the state of an earlier run: name it with Config.Dir (--dir), or move it away", run.Dir)
 		}
 	}
 

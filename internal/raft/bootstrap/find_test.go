@@ -110,7 +110,7 @@ func (s *findScript) start(d *datadriven.TestData) {
 	if d.HasArg("listen") {
 		r.evidence = evidence{listen: 2 * time.Second, listenUntil: r.now.Add(2 * time.Second)}
 	}
-	r.excuse = Config{Join: r.joined != "", NoBootstrap: d.HasArg("no-bootstrap")}.excuse()
+	r.excuse = (&Bootstrapper{cfg: Config{Join: r.joined != "", NoBootstrap: d.HasArg("no-bootstrap")}}).excuse()
 	s.node = r
 }
 

@@ -30,7 +30,7 @@ func Parent(euid int) (string, error) {
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", fmt.Errorf("kith: state directory: %w; set Config.Dir (kith agent --dir) or $STATE_DIRECTORY", err)
+		return "", fmt.Errorf("kith: state directory: %w; set Config.Dir (--dir) or $STATE_DIRECTORY", err)
 	}
 	return HomeParent(home), nil
 }

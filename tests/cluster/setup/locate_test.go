@@ -30,22 +30,29 @@ func TestStateSurvivesNewLabel(t *testing.T) {
 	writePeers(t, list, path)
 	node := sim.StartNode(t, soleVoter())
 	sim.MustSet(t, node, "k", "v")
+	dir := node.Status().Dir
 	node.Close()
 
 	list.Info["cluster"] = "shop-eu"
 	writePeers(t, list, path)
+	if _, err := kith.Start(t.Context(), soleVoter()); err == nil || !strings.Contains(err.Error(), "--dir "+dir) {
+		t.Fatalf("with another label: %v", err)
+	}
+
+	cfg := soleVoter()
+	cfg.Dir = dir
+	sim.StartNode(t, cfg).Close()
 	node = sim.StartNode(t, soleVoter())
 	if got := sim.MustGet(t, node, "k"); got != "v" || node.Status().Cluster != "shop-eu" {
 		t.Errorf("the key is %q in the cluster %s", got, node.Status().Cluster)
 	}
 
-	dir, locations := node.Status().Dir, node.Checkup(t.Context()).Locations
-	if l := locations[2]; l.What != kithtype.LocationState || l.Path != dir || !strings.Contains(l.Reason, "label") {
+	locations := node.Checkup(t.Context()).Locations
+	if l := locations[2]; l.What != kithtype.LocationState || l.Path != dir || !strings.Contains(l.Reason, "same name") {
 		t.Errorf("locations: %v", locations)
 	}
 	node.Close()
 
-	cfg := soleVoter()
 	cfg.Dir = t.TempDir()
 	node = sim.StartNode(t, cfg)
 	c := node.Checkup(t.Context())

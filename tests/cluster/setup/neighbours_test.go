@@ -1,10 +1,8 @@
 package setup_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -61,22 +59,18 @@ func checkPeersFile(t *testing.T, path string, want *peers.Peers) {
 // One service has a peers file, and another one on its host has a server.
 func TestServerLeavesFileOfNeighbour(t *testing.T) {
 	for name, tt := range map[string]struct {
-		first, second      string // labels
-		named, sharedState bool
+		first, second string // labels
+		sharedState   bool
 	}{
-		"labels":       {"web", "mail", false, true},
-		"one label":    {"", "mail", false, true},
-		"no labels":    {"", "", false, false},
-		"a named file": {"web", "mail", true, true},
+		"labels":    {"web", "mail", true},
+		"one label": {"", "mail", true},
+		"no labels": {"", "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := sim.IsolatedEnv(t)
 			first, second := labelledPair(t, tt.first), labelledPair(t, tt.second)
 			path := filepath.Join(dir, ".kith", "peers.json")
 			writePeers(t, first, path)
-			if tt.named {
-				t.Setenv("PEERS_PATH", path)
-			}
 			firstDir := runAlpha(t, first).Dir
 
 			if !tt.sharedState {
@@ -137,23 +131,26 @@ func TestServicesWithoutLabelsNeedTheirOwnDirectories(t *testing.T) {
 	}
 }
 
-func TestOwnFileStaysTheCopy(t *testing.T) {
+// A file that the search finds serves a new node until its server answers. Only a named file is a copy.
+func TestFoundFileStandsInForServer(t *testing.T) {
 	path := filepath.Join(sim.IsolatedEnv(t), ".fluidfs", "peers.json")
 	list := labelledPair(t, "")
 	writePeers(t, list, path)
 
 	serveList(t, list).Close()
-	dir := runAlpha(t, list).Dir // a first start without the server
+	dir := runAlpha(t, list).Dir
 
-	list.Peers[1].Description = "changed"
-	serveList(t, list)
-	runAlpha(t, list)
+	changed := list.Clone()
+	changed.Peers[1].Description = "changed"
+	serveList(t, changed)
+	checkPeersFile(t, runAlpha(t, list).PeersPath, changed)
 	checkPeersFile(t, path, list)
 
-	serveList(t, labelledPair(t, "other")).Close()
+	t.Setenv("PEERS_PATH", path)
 	if got := runAlpha(t, list).Dir; got != dir {
-		t.Errorf("with another URL, the node uses %s, want %s", got, dir)
+		t.Errorf("with a named file, the node uses %s, want %s", got, dir)
 	}
+	checkPeersFile(t, path, changed)
 }
 
 func TestFileAppearsBesideServer(t *testing.T) {
@@ -182,20 +179,14 @@ func TestUnusableFileAppearsBesideServer(t *testing.T) {
 			dir := runAlpha(t, list).Dir
 
 			writePeers(t, other, path)
-			otherState := t.TempDir()
-			serveList(t, other)
-			sim.StartNode(t, kith.Config{Name: "alpha", Dir: otherState}).Close()
 			if err := spoil(path); err != nil {
 				t.Skip(err) // needs root
 			}
 
-			// The key of these nodes may be beside the file.
-			for who, dir := range map[string]string{"the node that has used the file": otherState, "a new node": t.TempDir()} {
-				if _, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Dir: dir}); err == nil || !strings.Contains(err.Error(), path) {
-					t.Errorf("%s: %v", who, err)
-				}
+			// The key of a new node may be beside the file.
+			if _, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Dir: t.TempDir()}); err == nil || !strings.Contains(err.Error(), path) {
+				t.Errorf("a new node: %v", err)
 			}
-			serveList(t, list)
 			if got := runAlpha(t, list).Dir; got != dir {
 				t.Errorf("the node uses %s, want %s", got, dir)
 			}
@@ -226,9 +217,6 @@ func TestObserverKeepsKeyBesideNeighbour(t *testing.T) {
 	writeKey(dir, clusterkey.New().Text())
 	writePeers(t, labelledPair(t, "web"), path)
 	observe("beside-neighbour")
-	if os.Chown(path, 12345, 12345) == nil { // needs root
-		observe("beside-other-user")
-	}
 
 	// A damaged file is no sign of a neighbour.
 	writeKey(dir, key)
@@ -282,17 +270,6 @@ func TestStandaloneWithMissingFileIgnoresServer(t *testing.T) {
 	}
 	if _, err := kith.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "alpha (pid 1") { // it needs a name
 		t.Errorf("a node that has lost its copy does not use the list of the server: %v", err)
-	}
-}
-
-func TestOnlyPeerWarnsAboutMemory(t *testing.T) {
-	sim.IsolatedEnv(t)
-	var log bytes.Buffer
-	logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	sim.StartNode(t, kith.Config{Peers: sim.LoopbackPeers(t, "alpha"), Logger: logger}).Close()
-
-	if text := log.String(); !strings.Contains(text, "in memory") || !strings.Contains(text, "Config.Dir") {
-		t.Errorf("log: %s", text)
 	}
 }
 

@@ -23,43 +23,6 @@ func awaitReportOfFile(t *testing.T, n *kith.Node, path string) {
 	})
 }
 
-func TestPeersFileArrivesLate(t *testing.T) {
-	for name, tt := range map[string]struct {
-		cfg   kith.Config
-		halts bool
-	}{
-		"no configuration": {kith.Config{}, true},
-		"named":            {kith.Config{Name: "alpha", StandaloneUntilListed: true}, true},
-		"not listed":       {kith.Config{Name: "zulu", StandaloneUntilListed: true}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			path := filepath.Join(sim.IsolatedEnv(t), "peers.json")
-			node := sim.StartNode(t, tt.cfg)
-			held := sim.MustAcquire(t, node, "job")
-
-			writePeers(t, sim.LoopbackPeers(t, "alpha", "bravo"), path)
-			awaitReportOfFile(t, node, path)
-
-			ctx := sim.WithTimeout(t, time.Minute)
-			_, err := node.Lock("other").Acquire(ctx)
-			for what, err := range map[string]error{"Acquire": err, "CheckReady": node.CheckReady(ctx), "the holder": held.Context().Err()} {
-				if (err != nil) != tt.halts {
-					t.Errorf("%s: %v", what, err)
-				}
-			}
-		})
-	}
-}
-
-// A link to itself stands for a directory without permission, which would not stop root.
-func TestLatePeersFileIsOutOfReach(t *testing.T) {
-	path := filepath.Join(sim.IsolatedEnv(t), "peers.json")
-	node := sim.StartNode(t, kith.Config{})
-
-	sim.Must(t, os.Symlink(path, path))
-	awaitReportOfFile(t, node, path)
-}
-
 func TestHiddenPeersFile(t *testing.T) {
 	sim.IsolatedEnv(t)
 	paths, list := peers.SearchPaths(), sim.LoopbackPeers(t, "alpha", "bravo")

@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,9 +16,12 @@ import (
 	"github.com/kith-go/kith/tests/sim"
 )
 
-func TestStartWithoutConfiguration(t *testing.T) {
+func TestStandaloneWithoutList(t *testing.T) {
 	sim.IsolatedEnv(t)
-	node := sim.StartNode(t, kith.Config{})
+	t.Setenv("KITH_STANDALONE", "1")
+	node := sim.NoError(kith.Start(t.Context(), kith.Config{Advertise: "192.0.2.1"}))
+	defer node.Close()
+
 	members := node.Members()
 	if len(members) != 1 || !members[0].Local || members[0].Status != membership.StatusAlive {
 		t.Errorf("members: %+v; want this node, alive", members)
@@ -42,67 +45,29 @@ func TestStartWithoutConfiguration(t *testing.T) {
 	}
 }
 
-func TestSinglePeer(t *testing.T) {
-	dir := sim.IsolatedEnv(t)
-	list := sim.LoopbackPeers(t, "solo")
-	writePeers(t, list, filepath.Join(dir, "peers.json"))
-	node := sim.StartNode(t, kith.Config{})
-	if s := node.Status(); s.Name != "solo" || s.Dir != "" || s.ControlAddr.Port() != list.Peers[0].ControlPort || s.PeersPath != filepath.Join(dir, "peers.json") {
-		t.Errorf("status: %+v", s)
-	}
-}
-
-// A node whose configuration belongs to a cluster does not start standalone when its peers file is missing,
-// unless Config.Standalone is set.
+// No other setting, and no lack of settings, lets a node without a list run alone.
 func TestMissingPeersFile(t *testing.T) {
 	dir := sim.IsolatedEnv(t)
-	key := kith.NewKey()
-	file := func(name string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(key), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	for name, tc := range map[string]struct {
-		cfg     kith.Config
-		env     string
-		beside  bool
-		because string
-	}{
-		"name":             {cfg: kith.Config{Name: "alpha"}, because: "Config.Name"},
-		"pid":              {cfg: kith.Config{PID: 1}, because: "Config.PID"},
-		"dir":              {cfg: kith.Config{Dir: filepath.Join(dir, "data")}, because: "Config.Dir"},
-		"key":              {cfg: kith.Config{Key: key}, because: "Config.Key"},
-		"path":             {cfg: kith.Config{PeersPath: filepath.Join(dir, "none.json")}, because: "none.json"},
-		"key file":         {env: "KITH_KEY_FILE", because: "$KITH_KEY_FILE"},
-		"$PATH":            {env: "PEERS_PATH", because: "$PEERS_PATH"},
-		"mounted":          {beside: true, because: filepath.Join(dir, "key")},
+	for name, cfg := range map[string]kith.Config{
 		"no configuration": {},
+		"name":             {Name: "alpha"},
+		"dir":              {Dir: filepath.Join(dir, "data")},
+		"key":              {Key: kith.NewKey()},
+		"path":             {PeersPath: filepath.Join(dir, "none.json")},
 	} {
-		t.Run(name, func(t *testing.T) {
-			switch {
-			case tc.env == "PEERS_PATH":
-				t.Setenv(tc.env, filepath.Join(dir, "none.json"))
-			case tc.env != "":
-				t.Setenv(tc.env, file("elsewhere"))
-			case tc.beside:
-				defer os.Remove(file("key"))
-			}
-			node, err := kith.Start(t.Context(), tc.cfg)
-			if tc.because == "" {
-				if err != nil {
-					t.Fatal(err)
-				}
-				node.Close()
-				return
-			}
-			if !errors.Is(err, kith.ErrNoPeers) || !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), tc.because) || !strings.Contains(err.Error(), "Config.Standalone") {
-				t.Errorf("got %v; want ErrNoPeers because of %s", err, tc.because)
-			}
-			tc.cfg.Standalone = true
-			sim.StartNode(t, tc.cfg).Close()
-		})
+		_, err := kith.Start(t.Context(), cfg)
+		if !errors.Is(err, kith.ErrNoPeers) || !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "KITH_STANDALONE=1") {
+			t.Errorf("%s: got %v; want ErrNoPeers", name, err)
+		}
+		cfg.Standalone = true
+		sim.StartNode(t, cfg).Close()
+	}
+
+	for name, cfg := range map[string]kith.Config{"NoBootstrap": {NoBootstrap: true}, "Observer": {Observer: true}} {
+		cfg.Standalone = true
+		if _, err := kith.Start(t.Context(), cfg); !errors.Is(err, kith.ErrNoPeers) {
+			t.Errorf("Standalone and %s: got %v; want ErrNoPeers", name, err)
+		}
 	}
 }
 
@@ -127,53 +92,58 @@ func TestStandaloneIgnoresNewPeersFile(t *testing.T) {
 	}
 }
 
-// Standalone nodes that are put on one peers list keep their own state and ask for a restart, which makes
-// them one cluster.
-func TestStandaloneNodesJoinAtRestart(t *testing.T) {
+// The only entry of a list forms a cluster only if it is told to. That cluster keeps its state without
+// the setting, and grows.
+func TestClusterOfOne(t *testing.T) {
 	t.Setenv("STATE_DIRECTORY", "/state")
-	merged := false
-	alone := func(name string, cfg *kith.Config) {
-		cfg.Dir = ""
-		self, err := cfg.Peers.Get(name)
-		if err != nil {
-			t.Error(err)
-			return
+	var told atomic.Bool
+	configure := func(_ string, cfg *kith.Config) { cfg.Dir, cfg.Standalone = "", told.Load() }
+
+	kithtest.Virtual(t, 1, kithtest.Options{Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
+		restart := func(standalone bool) *kith.Node {
+			told.Store(standalone)
+			c.Kill("alpha")
+			return c.Restart("alpha")
 		}
-		if !merged {
-			cfg.Peers.Peers = append(cfg.Peers.Peers[:0:0], self)
+
+		if err := c.Node("alpha").Ready(sim.WithTimeout(t, time.Minute)); err == nil || !strings.Contains(err.Error(), "KITH_STANDALONE=1") {
+			t.Fatalf("without the setting: %v", err)
 		}
-	}
-	kithtest.Virtual(t, 3, kithtest.Options{Configure: alone}, func(t *testing.T, c *kithtest.Cluster) {
-		sim.AwaitReady(t, c)
-		for _, n := range c.Nodes() {
-			sim.MustSet(t, n, "own", n.Name())
+		before := sim.MustSet(t, restart(true), "owner", "shop")
+		if after := sim.MustSet(t, restart(false), "other", ""); after <= before {
+			t.Errorf("revision %d follows revision %d", after, before)
 		}
-		merged = true
-		c.SetPeers(c.Peers())
-		c.AwaitAlive()
-		for _, n := range c.Nodes() {
-			c.Await(n.Name()+" says what to do", func() bool {
-				return strings.Contains(strings.Join(n.Status().Problems, " "), "restart")
-			})
-			if got := sim.MustGet(t, n, "own"); got != n.Name() {
-				t.Errorf("%s reads %q", n.Name(), got)
-			}
-		}
-		for _, name := range kithtest.Names(3) {
-			c.Kill(name)
-			c.Restart(name)
-		}
-		c.Await("one cluster", func() bool { // Ready may fail while a node still sees an old cluster
-			return !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
-				ctx := sim.WithTimeout(t, time.Second)
-				return n.Ready(ctx) != nil
-			})
-		})
-		sim.CheckCluster(t, c)
-		for _, n := range c.Nodes() {
-			if s := n.Status(); s.Dir == "" || len(s.Consensus.Members) != 3 || !s.Healthy() {
-				t.Errorf("%s has state directory %q, %d members, problems %q", n.Name(), s.Dir, len(s.Consensus.Members), s.Problems)
-			}
+
+		c.Add("bravo")
+		charlie := c.Add("charlie")
+		c.Await("three voters", func() bool { return len(sim.VoterNames(charlie)) == 3 })
+		c.Kill("alpha")
+		if got := sim.MustGet(t, charlie, "owner"); got != "shop" {
+			t.Errorf("the key is %q", got)
 		}
 	})
+}
+
+func TestWhatPermitsClusterOfOne(t *testing.T) {
+	for name, tt := range map[string]struct {
+		configure func(*kith.Config)
+		forms     bool
+	}{
+		"BootstrapVoters":         {func(c *kith.Config) { c.BootstrapVoters = []string{"alpha"} }, true},
+		"Standalone and Join":     {func(c *kith.Config) { c.Standalone, c.Join = true, "10.0.9.9:7000" }, true},
+		"Join":                    {func(c *kith.Config) { c.Join = "10.0.9.9:7000" }, false},
+		"Standalone, NoBootstrap": {func(c *kith.Config) { c.Standalone, c.NoBootstrap = true, true }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			opts := kithtest.Options{Configure: func(_ string, cfg *kith.Config) {
+				cfg.Standalone = false
+				tt.configure(cfg)
+			}}
+			kithtest.Virtual(t, 1, opts, func(t *testing.T, c *kithtest.Cluster) {
+				if err := c.Node("alpha").Ready(sim.WithTimeout(t, time.Minute)); (err == nil) != tt.forms {
+					t.Errorf("Ready: %v", err)
+				}
+			})
+		})
+	}
 }
