@@ -22,7 +22,6 @@ import (
 
 func main() {
 	cfg := replica.Config{Node: kith.Config{Logger: slog.Default(), DrainTimeout: 10 * time.Second}}
-	cfg.Node.NoBootstrap = os.Getenv("SHOP_NO_BOOTSTRAP") != ""
 	if seeds := os.Getenv("SHOP_SEEDS"); seeds != "" {
 		cfg.Node.Join, cfg.Node.Expect = seeds, 3
 	}

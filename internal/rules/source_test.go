@@ -121,7 +121,7 @@ func checkSpecs(t *testing.T, fset *token.FileSet, file *ast.File, d *ast.GenDec
 var environment = map[string]bool{
 	"peers/path.go":                  true, // $PEERS_PATH
 	"peers/sync.go":                  true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY, $PEERS_SYNC_TOKEN
-	"internal/node/locate/survey.go": true, // $PEERS_PATH, $PEERS_SYNC_TOKEN, $KITH_KEY_FILE, and the parents of state directories
+	"internal/node/locate/survey.go": true, // $PEERS_PATH, $PEERS_SYNC_TOKEN, $KITH_KEY_FILE, $KITH_STANDALONE, and the parents of state directories
 
 	"internal/storage/statedir/parent.go": true, // $STATE_DIRECTORY, $XDG_STATE_HOME
 

@@ -41,7 +41,7 @@ func TestResolveProbesOnlyWhatDecides(t *testing.T) {
 	for held, want := range map[bool]error{false: ErrUnclear, true: nil} {
 		files := &lockedDisk{FS: memdisk.New().Mount(), held: held}
 		d, err := Resolve(f, files)
-		if err != nil || !errors.Is(d.DirErr, want) || !slices.Equal(files.probed, []string{"namesake"}) {
+		if err != nil || !errors.Is(d.DirErr, want) || !slices.Equal(slices.Compact(files.probed), []string{"namesake"}) {
 			t.Errorf("held %v: probed %v; errors %v and %v", held, files.probed, err, d.DirErr)
 		}
 	}

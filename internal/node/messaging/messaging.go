@@ -95,8 +95,8 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		cfg.Log.Info("listening for messages", "name", cfg.Name, "endpoint", m.endpoint)
 		return m, nil
 	case sockerr.InUse(err):
-		return nil, fmt.Errorf("kith: %s cannot listen for messages: %w; this node, or another program, runs there already (see: ss -lntp); "+
-			"a program that has its own sockets at the peer's port sets Config.Messages.Off", cfg.Name, retry.InUse(err))
+		return nil, fmt.Errorf("kith: %s cannot listen for messages: %w; %s; "+
+			"a program that has its own sockets at the peer's port sets Config.Messages.Off", cfg.Name, retry.InUse(err), sockerr.InUseAdvice(e.Self.Port))
 	}
 	return nil, fmt.Errorf("kith: %s cannot carry messages: %w", cfg.Name, err)
 }

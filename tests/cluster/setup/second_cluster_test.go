@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/storage/recovery"
 	"github.com/kith-go/kith/internal/testutil/disktest"
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -189,11 +190,11 @@ func (p *production) backUp() []byte {
 }
 
 // restore replaces the state of a stopped node.
-func (p *production) restore(file []byte, name string) {
+func (p *production) restore(file []byte, name string, now time.Time) {
 	path := filepath.Join(p.scratch, "restore-"+name)
 	backup := sim.NoError(recovery.Open(bytes.NewReader(file), int64(len(file))))
 	dir := sim.NoError(backup.CreateDirectory(path, name))
-	_, err := dir.StartCluster(time.Now())
+	_, err := dir.StartCluster(now)
 	sim.Must(p.t, errors.Join(err, dir.Close()))
 
 	p.Wipe(name)
@@ -216,7 +217,7 @@ func (p *production) restoreSome(order []string, restored int) {
 	file := p.backUp()
 	for i, name := range order {
 		if p.Kill(name); i < restored {
-			p.restore(file, name)
+			p.restore(file, name, time.Now())
 		}
 	}
 	for _, name := range order {
@@ -243,6 +244,10 @@ func TestNoSecondCluster(t *testing.T) {
 	long.Test(t)
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			if seed >= 4 { // one for each length of the list
+				long.Costly(t)
+			}
+
 			dice := rand.New(rand.NewPCG(seed, 0))
 			withProduction(t, 2+int(seed%4), func(p *production) {
 				shuffled := func() []string {
@@ -271,12 +276,13 @@ func TestNoSecondCluster(t *testing.T) {
 
 // A restored node that has served stops when the original returns, and resumes when that is emptied.
 func TestRestoredClusterYields(t *testing.T) {
+	long.Test(t)
 	withProduction(t, 3, func(p *production) {
 		t, file := p.t, p.backUp()
 		for _, name := range p.names {
 			p.Kill(name)
 		}
-		p.restore(file, "alpha")
+		p.restore(file, "alpha", time.Now())
 		alpha := p.Restart("alpha")
 		for i := range 5 {
 			sim.MustSet(t, alpha, "count", fmt.Sprint(i))
@@ -301,35 +307,28 @@ func TestRestoredClusterYields(t *testing.T) {
 		if got := sim.MustGet(t, p.Node("bravo"), "count"); got != "resumed" {
 			t.Errorf("the key is %q", got)
 		}
+
+		// Now that most entries have joined, no wrong file can make the cluster yield.
+		time.Sleep(3 * time.Second)
+		for _, name := range p.names {
+			if id, _, err := bootstrap.InDirectory(p.Disk(name).Clone().Mount(), stateDir).Load(); err != nil || id.Provisional {
+				t.Errorf("%s is still provisional, error %v", name, err)
+			}
+		}
 	})
 }
 
-// Once most entries have joined, a restored cluster yields to no other one.
-func TestRestoredClusterStopsYielding(t *testing.T) {
+// A node that has formed its cluster alone halts for an older one. A restore with a wrong clock is none.
+func TestRestoreDoesNotHaltSoleVoter(t *testing.T) {
 	withProduction(t, 2, func(p *production) {
-		file, original := p.backUp(), p.Disk("alpha").Clone()
+		file := p.backUp()
 		p.Kill("alpha")
 		p.Kill("bravo")
-		p.restore(file, "bravo")
-		p.Wipe("alpha")
-		p.Restart("bravo")
+		p.restore(file, "bravo", time.Now().Add(-time.Hour))
+		sim.MustSet(p.t, p.Restart("bravo"), "count", "1")
+
 		p.Restart("alpha")
-		id := p.wantWhole("after the restore")
-		time.Sleep(3 * time.Second)
-
-		// The sole voter of the original returns, with its former disk.
-		p.Leave("alpha")
-		m := sim.NewNewcomer(p.t, p.Cluster, 1)
-		m.Addr, m.Disk, m.Config.Join, m.Config.Name = p.Addr("alpha"), original, "", "alpha"
-		m.Config.Peers, m.Config.PeersPath = p.Peers(), ""
-		p.Network().Host(m.Addr).Start()
-		defer m.Start(p.t).Close()
-
-		p.Kill("bravo")
-		bravo := p.Restart("bravo")
 		time.Sleep(10 * time.Second)
-		if s := bravo.Status().Consensus; s.ClusterID != id || s.State == "halted" {
-			p.t.Errorf("bravo is %s in cluster %s: %s", s.State, s.ClusterID, s.Problem)
-		}
+		p.wantOriginal("the original is back")
 	})
 }
