@@ -44,9 +44,9 @@ func ExampleNode_Members() {
 	node := startSolo()
 	defer node.Leave(context.Background())
 	for _, m := range node.Members() {
-		fmt.Println(m.PID, m.Name, m.Status, m.Addr, m.Tags)
+		fmt.Println(m.PID, m.Name, m.Status, m.Addr.Addr(), m.Tags)
 	}
-	// Output: 1 solo alive 127.0.0.1:17318 map[zone:a]
+	// Output: 1 solo alive 127.0.0.1 map[zone:a]
 }
 
 func ExampleNode_WatchPeers() {

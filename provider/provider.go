@@ -21,7 +21,7 @@
 //
 // Start it beside an agent that uses the same directory:
 //
-//	kith agent --name alpha --socket-dir /tmp/mistify
+//	kith agent --standalone --name alpha --socket-dir /tmp/mistify
 //	provider -n simple -u unix:///tmp/mistify/coordinator/alpha.sock
 //	kith call CPUInfo '{"guest_id": "a"}'
 //

@@ -95,7 +95,7 @@ func TestCommandsAskOneOfAFleet(t *testing.T) {
 	key := read(t, "key")
 
 	start := func(cfg kith.Config) *kith.Node {
-		cfg.Key, cfg.Logger = key, slog.New(slog.DiscardHandler)
+		cfg.Standalone, cfg.Key, cfg.Logger = true, key, slog.New(slog.DiscardHandler)
 		node, err := kith.Start(t.Context(), cfg)
 		if err != nil {
 			t.Fatal(err)

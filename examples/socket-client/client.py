@@ -1,6 +1,6 @@
 """Calls the function CPUInfo through the unix sockets of an agent:
 
-    kith agent --name alpha --socket-dir /run/kith
+    kith agent --standalone --name alpha --socket-dir /run/kith
 
 `go doc github.com/kith-go/kith/gateway/unixsocket` explains the protocol.
 """

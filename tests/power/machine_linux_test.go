@@ -29,7 +29,7 @@ type machine struct {
 func (m *machine) start(args ...string) *program {
 	cmd := exec.Command(*kithFlag, args...)
 	cmd.Dir = filepath.Dir(m.dir)
-	cmd.Env = []string{"HOME=" + m.dir, "TMPDIR=" + m.dir}
+	cmd.Env = []string{"HOME=" + m.dir, "TMPDIR=" + m.dir, "KITH_STANDALONE=1"} // for a list of one
 
 	p := startProgram(m.t, cmd, m.trap.decide)
 	m.programs = append(m.programs, p)

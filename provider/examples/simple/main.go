@@ -1,6 +1,6 @@
 // Command simple is a provider with a few tasks. Start it beside an agent:
 //
-//	kith agent --name alpha --socket-dir /tmp/mistify
+//	kith agent --standalone --name alpha --socket-dir /tmp/mistify
 //	simple -n simple -u unix:///tmp/mistify/coordinator/alpha.sock
 //	kith call SystemStatus '{"guest_id": "a"}'
 package main

@@ -146,6 +146,9 @@ func TestFoundFileStandsInForServer(t *testing.T) {
 	checkPeersFile(t, runAlpha(t, list).PeersPath, changed)
 	checkPeersFile(t, path, list)
 
+	changed = changed.Clone()
+	changed.Peers[1].Description = "changed again"
+	serveList(t, changed)
 	t.Setenv("PEERS_PATH", path)
 	if got := runAlpha(t, list).Dir; got != dir {
 		t.Errorf("with a named file, the node uses %s, want %s", got, dir)

@@ -235,7 +235,8 @@ func TestDefaultLogger(t *testing.T) {
 	before := slog.Default()
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	defer slog.SetDefault(before)
-	sim.StartNode(t, kith.Config{}).Close()
+	writePeers(t, sim.LoopbackPeers(t, "other"), filepath.Join(dir, "peers.json")) // the node warns that it ignores the file
+	sim.StartNode(t, kith.Config{Name: "alpha"}).Close()
 	text := log.String()
 	if !strings.Contains(text, "level=WARN") || !strings.Contains(text, filepath.Join(dir, "peers.json")) || strings.Contains(text, "level=INFO") {
 		t.Errorf("logged: %s", text)
