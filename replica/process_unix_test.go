@@ -109,6 +109,9 @@ func command(t *testing.T, program string, peers int, env ...string) *exec.Cmd {
 
 	cmd := process.Self()
 	cmd.Env = []string{"KITH_TEST_PROGRAM=" + program, "PEERS_PATH=" + path, "DIR=" + filepath.Join(dir, "state"), "STATE_DIRECTORY=" + dir, "TMPDIR=" + dir}
+	if peers == 1 {
+		cmd.Env = append(cmd.Env, "KITH_STANDALONE=1")
+	}
 	cmd.Env = append(cmd.Env, env...)
 	return cmd
 }

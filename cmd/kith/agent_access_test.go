@@ -21,7 +21,7 @@ func TestAgentAccess(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	needSignals(t)
-	for name, args := range map[string][]string{"in memory": nil, "state directory": {"--dir", "state/kith/alpha"}} {
+	for name, args := range map[string][]string{"default directory": nil, "named directory": {"--dir", "state/kith/alpha"}} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			writePeers(t, dir, "alpha")

@@ -50,7 +50,7 @@ func TestAgentWithBlockedOutput(t *testing.T) {
 	ctx, signal := context.WithCancel(t.Context())
 	defer signal()
 	ended := start(ctx, "--name", "alpha", "--peers", writePeers(t, dir, "alpha"), "--dir", filepath.Join(dir, "alpha"),
-		"--http", "off", "--health", health)
+		"--standalone", "--http", "off", "--health", health)
 	failed := start(t.Context(), "--key-file", filepath.Join(dir, "missing"))
 
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {

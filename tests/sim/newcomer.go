@@ -43,6 +43,8 @@ func NewNewcomer(t *testing.T, c *kithtest.Cluster, n int) *Newcomer {
 			Dir:       "/state",
 			PeersPath: filepath.Join(t.TempDir(), "missing.json"),
 			Messages:  kith.Messages{Off: true},
+
+			Standalone: true, // for a list with one entry
 		},
 	}
 }

@@ -45,7 +45,7 @@ func newLaptop(t *testing.T, names ...string) *laptop {
 func (l *laptop) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(l.programs, program+".exe"), args...)
 	cmd.Dir = l.profile
-	cmd.Env = []string{"USERPROFILE=" + l.profile, "TMP=" + filepath.Dir(l.profile)}
+	cmd.Env = []string{"USERPROFILE=" + l.profile, "TMP=" + filepath.Dir(l.profile), "KITH_STANDALONE=1"} // for a list of one
 	return cmd
 }
 
@@ -154,7 +154,7 @@ func TestPortInUse(t *testing.T) {
 	l.start("alpha")
 
 	twin := process.Start(t, l.command("kith", "agent", "--name", "alpha", "--dir", "twin", "--http", "off"))
-	if code := twin.AwaitExit(t); code == 0 || !twin.Stderr.Contains("this node, or another program") {
+	if code := twin.AwaitExit(t); code == 0 || !twin.Stderr.Contains("a server or an outgoing connection") {
 		t.Errorf("exit code %d, want an error that explains the port in use", code)
 	}
 }

@@ -10,7 +10,7 @@ var (
 // LeftBehind is the state of an earlier node at this node's control port.
 type LeftBehind struct {
 	Dir        string // "" if there is none
-	Deliberate bool   // the node has a configured directory
+	Deliberate bool   // the node has a configured directory, or another label and another key
 	Restored   bool   // the node's cluster has begun with a backup or a recovered state
 }
 

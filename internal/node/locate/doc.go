@@ -12,7 +12,7 @@
 //   - It has no state, and a restore for its name is unfinished or in another directory.
 //
 // A node only reports the state of an earlier run at its port if a setting names another directory,
-// or if the two have nothing in common but a port on loopback.
+// or if it is another project on the same port of the loopback interface.
 //
 // testdata/setups has the decisions for each known way to run kith.
 package locate

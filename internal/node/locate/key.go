@@ -65,7 +65,15 @@ func (f Facts) firstKey(found string, list *peers.Peers) Key {
 		found = ""
 	}
 
-	for _, path := range slices.Concat([]string{cmp.Or(f.Named, found)}, f.Standard, []string{f.Etc}) {
+	search := append(slices.Clone(f.Standard), f.Etc)
+	switch { // a node that can run without a key must not take another service's
+	case f.Insecure && list != nil:
+		search = nil
+	case f.Insecure:
+		search = f.Places
+	}
+
+	for _, path := range append([]string{cmp.Or(f.Named, found)}, search...) {
 		other := label(f.Files[path].List)
 		foreign := list != nil && path != f.Named && other != "" && other != label(list) && other != f.Cluster
 		if key := f.fileKey(path); path != "" && key.IsKey && !foreign {

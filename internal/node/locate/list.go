@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -161,10 +162,19 @@ func (f Facts) withoutFile() (Decision, error) {
 	switch joined := f.resumed(); {
 	case joined != nil && (!f.Standalone || len(joined.List.Peers) > 1):
 		return joins, nil
-	case f.Standalone:
-		return f.standalone()
+	case !f.Standalone:
+		return Decision{}, f.noPeers()
 	}
-	return Decision{}, f.noPeers()
+
+	// A member that has lost the setting for its file must not run alone.
+	for _, r := range f.Runs {
+		mayBeOwn := f.Dir != "" || !f.anonymous && !conflict(f.Name, r.Name) && !isLoopback(r.Node)
+		if mayBeOwn && r.isMember() && r.Peers != "" {
+			return Decision{}, fmt.Errorf("%w: %s has the state of the member %s: to continue as that member, set PEERS_PATH=%s or its PEERS_SYNC_URL; "+
+				"to run alone, name another directory with Config.Dir (--dir) or $STATE_DIRECTORY", ErrNoPeers, r.Dir, r.Name, phrase.Word(r.Peers))
+		}
+	}
+	return f.standalone()
 }
 
 // noPeers returns the error of a node without a list.
@@ -197,8 +207,8 @@ func (f Facts) fromServer() (Decision, error) {
 	d, own := Decision{Source: FromServer}, f.listBeforeAnswer()
 
 	// A new node's key may be beside a file that it must not read.
-	if found := f.found().Path; f.Files[found].Refused && own == nil {
-		return Decision{}, f.fileError(found, f.Files[found])
+	if file := f.Files[f.Found]; file.Refused && own == nil && f.GivenKey == nil {
+		return Decision{}, f.fileError(f.Found, file)
 	}
 	if f.Served == nil {
 		d.Ask = AskServer

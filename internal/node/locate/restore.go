@@ -32,6 +32,11 @@ func (f Facts) checkRestores(d *Decision, files disk.FS) error {
 
 	own := recovery.Inspect(files, d.Dir.Path)
 	if own.Kind == recovery.Restored && own.IsFor(d.Owner.Name) && f.Dir == "" {
+		base, _ := peerlist.LoadBase(files, own.Dir) // without a list, only the place counts
+		if len(d.Start.Peers) == 1 && len(base.Read.Sorted()) > 1 && !f.isOfCluster(restore{own, base}, *d) {
+			return fmt.Errorf("kith: state directory: %w: %s has the restore of a larger cluster with another label or port: "+
+				"to use it, set Config.Dir (--dir %s); otherwise give this node another directory or label", ErrUnclear, own.Dir, phrase.Word(own.Dir))
+		}
 		d.Dir.Reason = "a backup was restored there for this node"
 	}
 	if own.Kind == recovery.Abandoned {

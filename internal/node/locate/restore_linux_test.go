@@ -59,7 +59,7 @@ func furnish(dir, kind string) error {
 }
 
 func TestStartBesideRestore(t *testing.T) {
-	const misplaced, unfinished = "has a restore for alpha", "has an unfinished restore"
+	const misplaced, unfinished, larger = "has a restore for alpha", "has an unfinished restore", "of a larger cluster"
 	single := &peers.Peers{Peers: pairAt(6000).Peers[:1]}
 
 	for name, tc := range map[string]struct {
@@ -79,6 +79,7 @@ func TestStartBesideRestore(t *testing.T) {
 		"below Config.Dir":         {content: "shop/alpha=restore", Settings: Settings{Dir: "."}, refusal: misplaced, dir: "."},
 		"cluster of one":           {content: ".=restore", Settings: Settings{Peers: single}, refusal: misplaced, dir: "kith/alpha"},
 		"node that joins":          {content: ".=restore", Settings: Settings{Joins: true}, refusal: misplaced, dir: "kith/alpha"},
+		"alone beside a neighbor":  {content: "kith/alpha=other-port", Settings: Settings{Peers: single}, refusal: larger},
 		"unfinished in the parent": {content: ".=begun", refusal: unfinished},
 		"unfinished by default":    {content: "kith/alpha=begun", refusal: unfinished},
 		"unfinished by name":       {content: "alpha=begun", refusal: unfinished},
@@ -135,7 +136,7 @@ func TestStartBesideRestore(t *testing.T) {
 				t.Fatalf("got %v, want %q", err, tc.refusal)
 			}
 			switch tc.refusal {
-			case unfinished:
+			case unfinished, larger:
 				return
 			case misplaced:
 				remedy := strings.Split(err.Error(), "`")[1]

@@ -26,7 +26,7 @@ var ErrOtherCluster = errors.New("it belongs to another cluster")
 type LeftBehind struct {
 	// Dir is its directory, "" if there is none.
 	Dir string
-	// Deliberate reports that the node has a configured directory.
+	// Deliberate reports that the node has a configured directory, or another label and another key.
 	Deliberate bool
 }
 
@@ -60,8 +60,9 @@ func (f Facts) chooseDir(d *Decision) {
 	}
 
 	// A developer's projects take turns on a port of the loopback interface.
+	isReplaced := func(r Run) bool { return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key) }
 	mayBeOwn := func(r Run) bool {
-		return !isLoopback(self) || r.FileGone || agree(r.Peers, self.Peers) || agree(r.Key, self.Key)
+		return !isLoopback(self) || !isReplaced(r) && (r.FileGone || agree(r.Peers, self.Peers) || agree(r.Key, self.Key))
 	}
 	others := filter(f.Runs, func(r Run) bool { return !sameCluster(r.Node, self) })
 	if run, ok := f.portHolder(filter(others, mayBeOwn), self); ok {
@@ -74,7 +75,7 @@ func (f Facts) chooseDir(d *Decision) {
 	}
 
 	if run, ok := f.portHolder(slices.Concat(f.Elsewhere, others), self); ok {
-		d.LeftBehind.Dir = run.Dir
+		d.LeftBehind = LeftBehind{Dir: run.Dir, Deliberate: isReplaced(run)}
 	}
 	if d.DirErr = f.ParentErr; d.DirErr == nil {
 		d.Dir = Choice{f.freeDir(self), "it is new: no directory in " + f.Parent + " belongs to this node"}

@@ -115,6 +115,7 @@ type Reconciler struct {
 	followed  uint64       // the revision of the list that Run has last dealt with
 	placed    bool         // the agreed list has had this node's claim during this run
 	away      bool         // see StartAt
+	homeSince time.Time    // since when an away node is listed where it runs
 	hadLeader bool
 	lostAt    time.Time // since when this node knows no leader, zero while it does
 	differing []string  // see checkOwn
@@ -215,9 +216,7 @@ func (r *Reconciler) lists() (own, agreed, current *peers.Peers, revision uint64
 	} else if r.lostAt.IsZero() {
 		r.lostAt = time.Now()
 	}
-	if r.listless || r.hadLeader && agreed != nil && (len(r.differing) == 0 || time.Since(r.started) >= moveTime) {
-		r.away = false
-	}
+	r.checkAway()
 
 	if !r.listless {
 		own = r.own

@@ -123,7 +123,6 @@ func TestCannotJoin(t *testing.T) {
 		"name taken":    {change: func(cfg *kith.Config) { cfg.Name = "alpha" }, is: kith.ErrNameTaken, words: "--name"},
 		"PID taken":     {change: func(cfg *kith.Config) { cfg.PID = 1 }, words: "pid"},
 		"other cluster": {change: func(cfg *kith.Config) { cfg.Cluster = "other" }, words: `"kith"`},
-		"in memory":     {via: "in memory", words: "--dir"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			via := tc.via
@@ -131,14 +130,11 @@ func TestCannotJoin(t *testing.T) {
 			configure := opts.Configure
 			opts.Configure = func(name string, cfg *kith.Config) {
 				configure(name, cfg)
-				switch {
-				case name == "alpha" && tc.via == "in memory":
-					cfg.Dir = ""
-				case name != "alpha" && tc.change != nil:
+				if name != "alpha" && tc.change != nil {
 					tc.change(cfg)
 				}
 			}
-			if via == "" || via == "in memory" {
+			if via == "" {
 				via = "10.0.0.1:8318"
 			}
 			kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {

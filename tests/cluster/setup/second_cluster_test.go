@@ -35,9 +35,10 @@ type production struct {
 	lists   sync.Map // replace the right list, by name; nil for a missing file
 }
 
-func withProduction(t *testing.T, n int, fn func(*production)) {
+func withProduction(t *testing.T, n int, hostNames bool, fn func(*production)) {
 	p := &production{names: kithtest.Names(n), scratch: t.TempDir()}
 	opts := sim.Quietly()
+	opts.HostNames = hostNames
 	opts.Configure = func(name string, cfg *kith.Config) {
 		list := cfg.Peers
 		if other, ok := p.lists.Load(name); ok {
@@ -142,14 +143,18 @@ func (p *production) rebuild(name, kind string, cutOff bool) {
 }
 
 // stage runs copies of the disks of these nodes on other machines, whose list has their own
-// addresses. Meanwhile the node called down, if any, is stopped.
-func (p *production) stage(copied []string, down string) {
+// addresses. They start one after each pause. Meanwhile the node called down, if any, is stopped.
+func (p *production) stage(copied []string, pause time.Duration, down string) {
 	list, machines := p.Peers(), make(map[string]*sim.Newcomer)
 	for i, entry := range list.Peers {
 		m := sim.NewNewcomer(p.t, p.Cluster, i+1)
 		m.Disk, m.Config.Join, m.Config.Name = p.Disk(entry.Name).Clone(), "", entry.Name
 		m.Config.Peers, m.Config.PeersPath = list, ""
 		entry.IPAddr, machines[entry.Name] = m.Addr.String(), m
+		if entry.Hostname != "" {
+			entry.IPAddr, entry.Hostname = "", entry.Name+".staging"
+			p.Network().SetName(entry.Hostname, m.Addr)
+		}
 	}
 	if down != "" {
 		p.Kill(down)
@@ -161,13 +166,14 @@ func (p *production) stage(copied []string, down string) {
 	var copies []*kith.Node
 	for _, name := range copied {
 		copies = append(copies, sim.NoError(machines[name].TryStart(p.t.Context(), p.t)))
+		time.Sleep(pause)
 	}
 	time.Sleep(25 * time.Second)
 
 	when := fmt.Sprintf("beside copies of %v, with %q down", copied, down)
 	for _, node := range p.Nodes() {
 		for _, m := range node.Members() {
-			if slices.ContainsFunc(list.Peers, func(e *peers.Peer) bool { return e.IPAddr == m.Addr.Addr().String() }) {
+			if m.Addr.Addr() == machines[m.Name].Addr {
 				p.t.Errorf("%s: %s sees %s at %s", when, node.Name(), m.Name, m.Addr)
 			}
 		}
@@ -249,7 +255,7 @@ func TestNoSecondCluster(t *testing.T) {
 			}
 
 			dice := rand.New(rand.NewPCG(seed, 0))
-			withProduction(t, 2+int(seed%4), func(p *production) {
+			withProduction(t, 2+int(seed%4), seed >= 8, func(p *production) {
 				shuffled := func() []string {
 					names := slices.Clone(p.names)
 					dice.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
@@ -267,17 +273,25 @@ func TestNoSecondCluster(t *testing.T) {
 						p.rebuild(spare(), kind, dice.IntN(2) == 0)
 					}
 				}
-				p.stage(shuffled()[:1+dice.IntN(len(p.names))], []string{"", spare()}[dice.IntN(2)])
+				p.stage(shuffled()[:1+dice.IntN(len(p.names))], time.Duration(dice.IntN(20))*time.Second, []string{"", spare()}[dice.IntN(2)])
 				p.restoreSome(shuffled(), 1+dice.IntN(len(p.names)))
 			})
 		})
 	}
 }
 
+// The copy of a node that is down must not take its place, however long it waits for the other copies.
+func TestCopyOfStoppedNode(t *testing.T) {
+	long.Test(t)
+	for _, hostNames := range []bool{false, true} {
+		withProduction(t, 3, hostNames, func(p *production) { p.stage([]string{"charlie", "alpha"}, 20*time.Second, "charlie") })
+	}
+}
+
 // A restored node that has served stops when the original returns, and resumes when that is emptied.
 func TestRestoredClusterYields(t *testing.T) {
 	long.Test(t)
-	withProduction(t, 3, func(p *production) {
+	withProduction(t, 3, false, func(p *production) {
 		t, file := p.t, p.backUp()
 		for _, name := range p.names {
 			p.Kill(name)
@@ -320,7 +334,7 @@ func TestRestoredClusterYields(t *testing.T) {
 
 // A node that has formed its cluster alone halts for an older one. A restore with a wrong clock is none.
 func TestRestoreDoesNotHaltSoleVoter(t *testing.T) {
-	withProduction(t, 2, func(p *production) {
+	withProduction(t, 2, false, func(p *production) {
 		file := p.backUp()
 		p.Kill("alpha")
 		p.Kill("bravo")

@@ -147,3 +147,14 @@ func TestWhatPermitsClusterOfOne(t *testing.T) {
 		})
 	}
 }
+
+// A cluster in memory would end with its first node.
+func TestStandaloneInMemoryAdmitsNoOne(t *testing.T) {
+	sim.IsolatedEnv(t)
+	alpha := sim.StartNode(t, kith.Config{Name: "alpha"})
+
+	_, err := kith.Start(t.Context(), kith.Config{Name: "bravo", Join: alpha.Status().ControlAddr.String()})
+	if err == nil || !strings.Contains(err.Error(), "--dir") {
+		t.Errorf("got %v, want the advice to give alpha a directory", err)
+	}
+}

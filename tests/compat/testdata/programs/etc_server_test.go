@@ -38,42 +38,13 @@ var firstNode = serviceSettings{Nodes: 1, OnlyStart: true}
 // The server's inventory has only the first machine when that starts, and restarts.
 func TestHostWithShortFirstAnswer(t *testing.T) {
 	m := newHostWithServer(t, 3, 1)
-	m.wantPeers(firstNode, 3)
-	m.wantPeers(firstNode, 3)
+	for range 2 {
+		_, err := m.launch(os.Args[0], "shop", firstNode)
+		m.must(err)
+	}
 
 	m.serveList(3)
 	m.start("shop", 0)
-}
-
-// A cluster of one is meant, and its operator follows the first remedy of the refusal.
-func TestHostAloneWithShorterFile(t *testing.T) {
-	m := newHostWithServer(t, 3, 1)
-	_, err := m.launch(os.Args[0], "shop", firstNode)
-	m.must(err)
-
-	m.write("/etc/peers.json", m.list("", m.ports[:1]))
-	m.wantPeers(serviceSettings{Nodes: 1}, 1)
-}
-
-// The operator follows the second remedy.
-func TestHostAloneWithFileOfItsOwn(t *testing.T) {
-	m := newHostWithServer(t, 3, 1)
-	_, err := m.launch(os.Args[0], "shop", firstNode)
-	m.must(err)
-
-	t.Setenv("PEERS_PATH", m.mkdir("own")+"/peers.json")
-	m.wantPeers(serviceSettings{Nodes: 1}, 1)
-}
-
-// A cluster of one that a release has run beside a larger file stays one.
-func TestHostUpgradeAloneBesideLargerFile(t *testing.T) {
-	m := newHostWithServer(t, 3, 1)
-	for _, release := range releases() {
-		m.reset()
-		seen, err := m.launch(release, "shop", firstNode)
-		m.must(err)
-		m.wantPeers(firstNode, seen.Peers)
-	}
 }
 
 // The server has added a node, and the service restarts without the server.

@@ -30,6 +30,7 @@ func (m *machine) serveList(peers int) {
 func TestHostWithEmptyConfig(t *testing.T) {
 	m := newHost(t)
 	m.installInEtc(m.list("", m.ports[:1]))
+	t.Setenv("KITH_STANDALONE", "1") // its list has one entry
 
 	if name := m.startWith("shop", serviceSettings{Unnamed: true}, 0).Name; name != "alpha" {
 		t.Fatalf("the node is called %s, not alpha", name)
@@ -80,6 +81,7 @@ func TestHostBesideNeighborInEtc(t *testing.T) {
 func TestHostAloneBesideForeignFile(t *testing.T) {
 	m := newHost(t)
 	m.must(os.WriteFile("/etc/peers.json", []byte(`["10.9.0.1:8300"]`), 0o644))
+	t.Setenv("KITH_STANDALONE", "1")
 
 	m.startWith("tool", serviceSettings{Unnamed: true}, 0)
 }

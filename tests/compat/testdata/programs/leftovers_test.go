@@ -49,7 +49,7 @@ func TestHostClustersTakeTurns(t *testing.T) {
 	m.install("green", "green", key, m.ports)
 
 	m.start("blue", 0)
-	m.start("green", 0)
+	m.startWith("green", serviceSettings{Dir: m.mkdir("state/green")}, 0) // its first start must name its directory
 	m.start("blue", 1)
 }
 

@@ -60,7 +60,8 @@ func TestRestoreBesideNewService(t *testing.T) {
 	m.start("shop", 1)
 }
 
-// The other service is a cluster of one in memory, and neither has a label.
+// The other service is a cluster of one, and neither has a label. It may refuse to start, but must not
+// take the restore.
 func TestRestoreBesideClusterOfOne(t *testing.T) {
 	m := newMachine(t)
 	m.install("shop", "", kith.NewKey(), m.ports)
@@ -68,6 +69,6 @@ func TestRestoreBesideClusterOfOne(t *testing.T) {
 	m.write(m.mkdir("tool")+"/peers.json", m.list("", m.ports[3:4]))
 	m.restore(m.backUpAndLose(), "state/kith/alpha")
 
-	m.startWith("tool", serviceSettings{Nodes: 1, NoDoctor: true}, 0)
+	m.launch(os.Args[0], "tool", serviceSettings{Nodes: 1, NoDoctor: true})
 	m.start("shop", 1)
 }
