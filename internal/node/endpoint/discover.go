@@ -59,7 +59,7 @@ func (c *Config) Discover(ctx context.Context, cfg discovery.Config) (result dis
 
 	switch {
 	case sockerr.InUse(err):
-		return result, fmt.Errorf("kith: %s cannot listen: %w; give each node of a machine its own Config.JoinPort (kith agent --port)",
+		return result, fmt.Errorf("kith: %s cannot listen: %w; give each node of a machine its own Config.JoinPort (--port)",
 			self.Name, retry.InUse(err))
 	case err != nil:
 		return result, fmt.Errorf("kith: %s cannot form or join a cluster: %w", self.Name, err)

@@ -52,7 +52,7 @@ func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run loca
 	a, err := c.send(ctx, r, addrs)
 	if _, alone := errors.AsType[unansweredError](err); alone {
 		err = fmt.Errorf("%w\nif the cluster does not exist yet, give all its nodes their expected number "+
-			"with Config.Expect (kith agent --expect)", err)
+			"with Config.Expect (--expect)", err)
 	}
 	return a.list, c.joinError(ctx, err)
 }

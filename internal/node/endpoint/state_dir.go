@@ -23,7 +23,7 @@ func (c *Config) OpenStateDir(dir string, self statedir.Node) (lock io.Closer, e
 	}
 	lock, err = fs.Lock(filepath.Join(dir, "lock"))
 	if held, ok := errors.AsType[*disk.LockedError](err); ok {
-		return nil, fmt.Errorf("kith: the state directory %s is in use: %w; stop that process, or give this node a directory of its own (Config.Dir, kith agent --dir)", dir, retry.InUse(held))
+		return nil, fmt.Errorf("kith: the state directory %s is in use: %w; stop that process, or give this node a directory of its own (Config.Dir, --dir)", dir, retry.InUse(held))
 	}
 	if err != nil {
 		return nil, unusableDir(dir, err)
@@ -42,7 +42,7 @@ func (c *Config) OpenStateDir(dir string, self statedir.Node) (lock io.Closer, e
 // unusableDir adds the remedy to err. A directory of another user may have this node's state, for
 // example after a restore by root, so the node should not simply get a new one.
 func unusableDir(dir string, err error) error {
-	remedy := "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
+	remedy := "name one that this user may write with Config.Dir (--dir) or $STATE_DIRECTORY"
 	if _, statErr := os.Lstat(dir); errors.Is(err, os.ErrPermission) && !errors.Is(statErr, os.ErrNotExist) {
 		remedy = fmt.Sprintf("if %s is this node's, give it and its files to this user, who must also be able to enter its parents; "+
 			"otherwise %s", dir, remedy)

@@ -193,7 +193,7 @@ func (m *Mover) findAddress(ctx context.Context, listed netip.Addr, own []netip.
 			return !ip.IsGlobalUnicast() || slices.Contains(tried, ip)
 		})
 	}
-	return netip.Addr{}, fmt.Errorf("%s reaches this node at none of %v: set Config.Advertise (kith agent --advertise)", call.Name, tried)
+	return netip.Addr{}, fmt.Errorf("%s reaches this node at none of %v: set Config.Advertise (--advertise)", call.Name, tried)
 }
 
 // isOnlyMember reports whether this node is the cluster's only member, as after a restore. Other
