@@ -1,8 +1,11 @@
 package setup_test
 
 import (
+	"encoding/json"
 	"errors"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,8 +14,11 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/sim"
 )
 
@@ -157,4 +163,24 @@ func TestStandaloneInMemoryAdmitsNoOne(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "--dir") {
 		t.Errorf("got %v, want the advice to give alpha a directory", err)
 	}
+}
+
+// The server's inventory has only the first machine when that starts.
+func TestShortFirstAnswer(t *testing.T) {
+	long.Test(t)
+	sim.IsolatedEnv(t)
+	list := sim.LoopbackPeers(t, "alpha", "bravo")
+	var answer atomic.Pointer[peers.Peers]
+	answer.Store(sim.Sublist(list, "alpha"))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(answer.Load()) }))
+	defer server.Close()
+	t.Setenv("PEERS_SYNC_URL", server.URL)
+
+	alpha := sim.NoError(kith.Start(t.Context(), kith.Config{Name: "alpha"}))
+	defer alpha.Close()
+	wait.Until(t, "alpha says why it waits", func() bool { return strings.Contains(alpha.Status().Consensus.Problem, "only entry") })
+
+	// bravo's call makes alpha ask again, long before the minute is over.
+	answer.Store(list)
+	sim.Must(t, sim.StartNode(t, kith.Config{Name: "bravo"}).Ready(sim.WithTimeout(t, 45*time.Second)))
 }
