@@ -179,7 +179,7 @@ func (o *operator) spawn(m *machine) {
 		Simulation:   o.simulate(m),
 		Logger:       o.journal.logger(m.name),
 	}
-	cfg.Standalone = o.source == byJoin && !o.formed // for the first start of the first machine
+	cfg.Standalone = !o.formed // the first list may have one entry
 	if m.join != "" && !m.observer {
 		cfg.Advertise = m.hostName
 		if m.expects {
