@@ -407,7 +407,7 @@ func TestMessagePortTaken(t *testing.T) {
 
 	list := sim.LoopbackPeers(t, "alpha")
 	list.Peers[0].Port = port
-	if node, err := kith.Start(t.Context(), kith.Config{Peers: list}); err == nil {
+	if node, err := kith.Start(t.Context(), kith.Config{Peers: list, Dir: t.TempDir()}); err == nil {
 		defer node.Close()
 		t.Error("started on a port that is in use")
 	} else if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "Messages.Off") {
