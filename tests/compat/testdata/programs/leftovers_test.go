@@ -49,7 +49,7 @@ func TestHostClustersTakeTurns(t *testing.T) {
 	m.install("green", "green", key, m.ports)
 
 	m.start("blue", 0)
-	m.startWith("green", serviceSettings{Dir: m.mkdir("state/green")}, 0) // its first start must name its directory
+	m.startWith("green", serviceSettings{Dir: m.mkdir("green-state")}, 0) // it needs a directory of its own
 	m.start("blue", 1)
 }
 
