@@ -45,7 +45,7 @@ func (m *Monitor) facts() *health.Node {
 	countMembers(&f.Status, members)
 	f.Live = livePeers(list, members)
 	f.Hosts = hostsOf(health.Voters(f.Consensus), members)
-	f.Missing = withoutRunning(Missing(list, members, m.Gossip.SeedPeers()), f.Consensus, &m.Greetings)
+	f.Missing = withoutRunning(missingPeers(list, members, m.Gossip.SeedPeers()), f.Consensus, &m.Greetings)
 	for i, p := range f.Missing {
 		f.Missing[i].Changed = m.hasChanged(list, p.Name)
 		f.Status.Missing = append(f.Status.Missing, p.MissingPeer)

@@ -15,8 +15,8 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Missing returns the listed peers that are not alive, sorted by PID.
-func Missing(list *peers.Peers, members []membership.Member, seeds []membership.SeedPeerState) (missing []health.MissingPeer) {
+// missingPeers returns the listed peers that are not alive, sorted by PID.
+func missingPeers(list *peers.Peers, members []membership.Member, seeds []membership.SeedPeerState) (missing []health.MissingPeer) {
 	byName := make(map[string]*membership.Member, len(members))
 	for i := range members {
 		byName[members[i].Name] = &members[i]

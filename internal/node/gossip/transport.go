@@ -1,4 +1,4 @@
-// Package gossip connects package membership with the control port: it translates between their types.
+// Package gossip connects package membership with the control port and the other parts of a node.
 package gossip
 
 import (

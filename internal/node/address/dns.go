@@ -1,4 +1,4 @@
-package upkeep
+package address
 
 import (
 	"context"
@@ -22,7 +22,7 @@ const (
 	// lookupPause is the time between two lookups. A large cluster makes lookupsPerSecond in all.
 	lookupPause      = 4 * time.Second
 	lookupsPerSecond = 10
-	// lookupTimeout is that of the message engines.
+	// lookupTimeout is the same as in the message engines.
 	lookupTimeout = 2 * time.Second
 	// lookupRetry is the pause after a failure, and dnsPatience how long they may continue.
 	lookupRetry = time.Second
@@ -44,37 +44,37 @@ func (h *DNSHealth) Problems() []string {
 	return nil
 }
 
-// watchDNS keeps n.DNS up to date, until ctx ends.
-func (n Node) watchDNS(ctx context.Context) {
+// watchDNS keeps k.DNS up to date, until ctx ends.
+func (k Keeper) watchDNS(ctx context.Context) {
 	for turn := rand.IntN(1 << 16); ; turn++ {
-		pause := max(lookupPause, time.Duration(len(n.Gossip.Members()))*time.Second/lookupsPerSecond)
+		pause := max(lookupPause, time.Duration(len(k.Gossip.Members()))*time.Second/lookupsPerSecond)
 		if !wakeup.Sleep(ctx, pause) {
 			return
 		}
 
-		if named := n.namedPeers(); len(named) > 0 {
-			n.awaitLookup(ctx, named[turn%len(named)])
+		if named := k.namedPeers(); len(named) > 0 {
+			k.awaitLookup(ctx, named[turn%len(named)])
 		}
 	}
 }
 
 // namedPeers returns the other peers that have a host name.
-func (n Node) namedPeers() []*peers.Peer {
-	return slices.DeleteFunc(n.List.Get().Peers, func(p *peers.Peer) bool {
-		return !hasHostName(p) || p.Name == n.Endpoint.Self.Name
+func (k Keeper) namedPeers() []*peers.Peer {
+	return slices.DeleteFunc(k.List.Get().Peers, func(p *peers.Peer) bool {
+		return !hasHostName(p) || p.Name == k.Endpoint.Self.Name
 	})
 }
 
 // awaitLookup looks up the host of a peer until that succeeds, the list has it no more, or ctx ends.
 // Meanwhile it reports the failure.
-func (n Node) awaitLookup(ctx context.Context, p *peers.Peer) {
+func (k Keeper) awaitLookup(ctx context.Context, p *peers.Peer) {
 	listed := func(other *peers.Peer) bool { return other.Host() == p.Host() }
-	for began := time.Now(); slices.ContainsFunc(n.namedPeers(), listed); {
+	for began := time.Now(); slices.ContainsFunc(k.namedPeers(), listed); {
 		looking, cancel := late.From(ctx).WithTimeout(ctx, lookupTimeout, late.RoundTrip)
-		_, err := n.Network.Resolve(looking, p.Host())
+		_, err := k.Network.Resolve(looking, p.Host())
 		cancel()
 
-		m, _ := n.Gossip.Member(p.Name)
+		m, _ := k.Gossip.Member(p.Name)
 		problem, patience := describeLookup(p, err, m.Status == membership.StatusAlive)
 		if ctx.Err() != nil {
 			return
@@ -83,16 +83,16 @@ func (n Node) awaitLookup(ctx context.Context, p *peers.Peer) {
 			break
 		}
 
-		if time.Since(began) >= patience && n.DNS.problem.Swap(&problem) == nil {
-			n.Log.Warn("DNS fails", "host", p.Host(), "error", err)
+		if time.Since(began) >= patience && k.DNS.problem.Swap(&problem) == nil {
+			k.Log.Warn("DNS fails", "host", p.Host(), "error", err)
 		}
 		if !wakeup.Sleep(ctx, lookupRetry) {
 			return
 		}
 	}
 
-	if n.DNS.problem.Swap(nil) != nil {
-		n.Log.Info("DNS works again")
+	if k.DNS.problem.Swap(nil) != nil {
+		k.Log.Info("DNS works again")
 	}
 }
 

@@ -1,4 +1,4 @@
-package upkeep
+package address
 
 import (
 	"bytes"
@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// addressFileName is the name of the AddressFile in a state directory.
-	addressFileName = "addresses.json"
+	// fileName is the name of the File in a state directory.
+	fileName = "addresses.json"
 	// savePause is how long changes are collected, and saveRetry the time after a failed one.
 	savePause = time.Second
 	saveRetry = 10 * time.Second
 )
 
-// AddressFile has the addresses at which the nodes have run, for a start at which DNS is down or stale,
+// File has the addresses at which the nodes have run, for a start at which DNS is down or stale,
 // or the list is wrong. They are hints, and the node can do without them.
-type AddressFile struct {
+type File struct {
 	endpoint.Memory
 	// Peers are the control addresses of the other nodes that have host names, by name.
 	Peers map[string]netip.AddrPort `json:"peers,omitempty"`
@@ -35,14 +35,14 @@ type AddressFile struct {
 	path string // "" without a state directory
 }
 
-// LoadAddressFile reads the file of a state directory, which is "" if there is none. A missing or
+// LoadFile reads the file of a state directory, which is "" if there is none. A missing or
 // damaged file is empty.
-func LoadAddressFile(fs disk.FS, dir string) AddressFile {
+func LoadFile(fs disk.FS, dir string) File {
 	if dir == "" {
-		return AddressFile{}
+		return File{}
 	}
 
-	empty := AddressFile{fs: fs, path: filepath.Join(dir, addressFileName)}
+	empty := File{fs: fs, path: filepath.Join(dir, fileName)}
 	file, err := fs.Open(empty.path)
 	if err != nil {
 		return empty
@@ -56,30 +56,30 @@ func LoadAddressFile(fs disk.FS, dir string) AddressFile {
 	return loaded
 }
 
-func (f AddressFile) encode() []byte {
+func (f File) encode() []byte {
 	text, _ := json.Marshal(f) // addresses and text
 	return text
 }
 
 // saveAddresses keeps the address file up to date, until ctx ends.
-func (n Node) saveAddresses(ctx context.Context) {
-	saved := n.Addresses
+func (k Keeper) saveAddresses(ctx context.Context) {
+	saved := k.Addresses
 	if saved.path == "" {
 		return
 	}
 
 	// A node that stops just after its first connections must know them, too.
-	defer func() { n.save(&saved) }()
+	defer func() { k.save(&saved) }()
 
 	for {
 		var retry <-chan time.Time
-		if !n.save(&saved) {
+		if !k.save(&saved) {
 			retry = time.After(saveRetry)
 		}
 
 		select {
-		case <-n.Link.Addresses().Changed():
-		case <-n.addressChanged:
+		case <-k.Link.Addresses().Changed():
+		case <-k.addressChanged:
 			continue // the peers file is about to get that address, which must not look edited after a crash
 		case <-retry:
 		case <-ctx.Done():
@@ -93,17 +93,17 @@ func (n Node) saveAddresses(ctx context.Context) {
 }
 
 // save writes the present addresses if they differ from saved, and reports whether the file has them.
-func (n Node) save(saved *AddressFile) bool {
+func (k Keeper) save(saved *File) bool {
 	next := *saved
-	next.Memory = n.Endpoint.Remember(saved.Memory)
+	next.Memory = k.Endpoint.Remember(saved.Memory)
 	next.Peers, next.Answered = make(map[string]netip.AddrPort), make(map[string]netip.AddrPort)
-	for _, p := range n.List.Get().Peers {
-		if addr := n.Link.Addresses().Latest(p.Name); addr.IsValid() && hasHostName(p) {
+	for _, p := range k.List.Get().Peers {
+		if addr := k.Link.Addresses().Latest(p.Name); addr.IsValid() && hasHostName(p) {
 			next.Peers[p.Name] = addr
 		}
 
-		addr := cmp.Or(n.Link.Addresses().Reached(p.Name), saved.Answered[p.Name])
-		if addr.IsValid() && !addr.Addr().IsLoopback() && n.Endpoint.IsStated() {
+		addr := cmp.Or(k.Link.Addresses().Reached(p.Name), saved.Answered[p.Name])
+		if addr.IsValid() && !addr.Addr().IsLoopback() && k.Endpoint.IsStated() {
 			next.Answered[p.Name] = addr
 		}
 	}
@@ -113,7 +113,7 @@ func (n Node) save(saved *AddressFile) bool {
 		return true
 	}
 	if err := disk.WriteFile(next.fs, next.path, text); err != nil {
-		n.Log.Debug("cannot save the addresses of the peers", "error", err)
+		k.Log.Debug("cannot save the addresses of the peers", "error", err)
 		return false
 	}
 

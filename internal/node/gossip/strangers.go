@@ -1,4 +1,4 @@
-package upkeep
+package gossip
 
 import (
 	"context"
@@ -29,8 +29,8 @@ const (
 //
 // A stranger has got its members more recently than this node, so a few exchanges bring all the
 // others. If all nodes do this at once, the load falls on the new observers and not on the voters.
-func (n Node) meetStrangers(ctx context.Context) {
-	changed, cancel := n.Raft.WatchObservers()
+func (k Keeper) meetStrangers(ctx context.Context) {
+	changed, cancel := k.Raft.WatchObservers()
 	defer cancel()
 
 	var dials sync.WaitGroup
@@ -38,9 +38,9 @@ func (n Node) meetStrangers(ctx context.Context) {
 
 	var s strangers
 	for {
-		s.update(time.Now(), n.Raft.Observers(), n.isKnown)
+		s.update(time.Now(), k.Raft.Observers(), k.isKnown)
 		if o, ok := s.take(time.Now()); ok {
-			dials.Go(func() { n.meet(ctx, o) }) // a dead one must not delay the next
+			dials.Go(func() { k.meet(ctx, o) }) // a dead one must not delay the next
 		}
 
 		if len(s.waiting) == 0 {
@@ -56,21 +56,21 @@ func (n Node) meetStrangers(ctx context.Context) {
 }
 
 // isKnown reports whether gossip has this start of an observer, or a later one.
-func (n Node) isKnown(o raftnode.Observer) bool {
-	m, known := n.Gossip.Member(o.Name)
+func (k Keeper) isKnown(o raftnode.Observer) bool {
+	m, known := k.Gossip.Member(o.Name)
 	return known && uint64(m.Incarnation) >= o.Incarnation
 }
 
 // meet has gossip exchange all members with an observer, if that still runs at its address. The probe
 // names no node, so that it recruits none that has got the address since.
-func (n Node) meet(ctx context.Context, o raftnode.Observer) {
-	_, id, err := n.Link.Dial(ctx, link.Call{Addr: o.Addr.String(), Purpose: link.Probe})
+func (k Keeper) meet(ctx context.Context, o raftnode.Observer) {
+	_, id, err := k.Link.Dial(ctx, link.Call{Addr: o.Addr.String(), Purpose: link.Probe})
 	if err != nil || id.Name != o.Name || id.Incarnation != o.Incarnation {
 		return
 	}
 
 	select {
-	case n.Strangers <- membership.Greeting{Name: o.Name, Incarnation: membership.Incarnation(o.Incarnation), Addr: o.Addr}:
+	case k.Strangers <- membership.Greeting{Name: o.Name, Incarnation: membership.Incarnation(o.Incarnation), Addr: o.Addr}:
 	default: // gossip is busy with earlier ones, which bring this one too
 	}
 }

@@ -1,4 +1,4 @@
-package upkeep
+package raftnode
 
 import (
 	"context"
@@ -25,13 +25,13 @@ type drainMark struct {
 	revision kv.Revision
 }
 
-// expireDrainMarks deletes the marks of nodes that have been gone for markLife. Every node counts,
+// ExpireDrainMarks deletes the marks of nodes that have been gone for markLife. Every node counts,
 // so that a change of leader costs no time. Time without a leader does not count, because no node
-// can return then.
-func (n Node) expireDrainMarks(ctx context.Context) {
+// can return then. It blocks until ctx ends.
+func (n *Node) ExpireDrainMarks(ctx context.Context) {
 	var gone map[drainMark]time.Duration
 	for wakeup.Sleep(ctx, markRound) {
-		status := n.Raft.Status()
+		status := n.Status()
 		if status.Leader == "" {
 			continue
 		}
@@ -48,8 +48,8 @@ func (n Node) expireDrainMarks(ctx context.Context) {
 }
 
 // orphanedMarks returns the marks whose nodes the local state does not have.
-func (n Node) orphanedMarks() (marks []drainMark) {
-	_ = n.Raft.View(func(m *state.Machine) { // without a state there are none
+func (n *Node) orphanedMarks() (marks []drainMark) {
+	_ = n.View(func(m *state.Machine) { // without a state there are none
 		for item := range m.Range(state.DrainedPrefix, "") {
 			if node := strings.TrimPrefix(item.Key, state.DrainedPrefix); !m.KnowsNode(node) {
 				marks = append(marks, drainMark{node, kv.Revision(item.Revision)})
@@ -60,13 +60,13 @@ func (n Node) orphanedMarks() (marks []drainMark) {
 }
 
 // deleteMark deletes a mark unless it was set again. After an error, the next round tries again.
-func (n Node) deleteMark(ctx context.Context, mark drainMark) {
+func (n *Node) deleteMark(ctx context.Context, mark drainMark) {
 	ctx, cancel := late.From(ctx).WithTimeout(ctx, markRound, late.Commit)
 	defer cancel()
 
-	if _, err := kv.NewStore(n.Raft).Delete(ctx, state.DrainedPrefix+mark.node, kv.IfRevision(mark.revision)); err != nil {
-		n.Log.Debug("cannot delete a drain mark", "drained", mark.node, "err", err)
+	if _, err := kv.NewStore(n).Delete(ctx, state.DrainedPrefix+mark.node, kv.IfRevision(mark.revision)); err != nil {
+		n.log.Debug("cannot delete a drain mark", "drained", mark.node, "err", err)
 		return
 	}
-	n.Log.Info("deleted the drain mark of a node that is gone", "drained", mark.node)
+	n.log.Info("deleted the drain mark of a node that is gone", "drained", mark.node)
 }

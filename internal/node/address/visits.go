@@ -1,4 +1,4 @@
-package upkeep
+package address
 
 import (
 	"context"
@@ -38,14 +38,14 @@ type livePeer struct {
 }
 
 // livePeers returns the peers that take part in visits, in an order that all nodes agree on.
-func (n Node) livePeers(list *peers.Peers) (live []livePeer) {
-	if self, _ := n.Gossip.Member(n.Endpoint.Self.Name); self.Observer {
+func (k Keeper) livePeers(list *peers.Peers) (live []livePeer) {
+	if self, _ := k.Gossip.Member(k.Endpoint.Self.Name); self.Observer {
 		return nil
 	}
 
-	members := n.Raft.Status().Members
+	members := k.Raft.Status().Members
 	for _, p := range list.Sorted() {
-		if m, _ := n.Gossip.Member(p.Name); m.Status == membership.StatusAlive && m.Feature >= visitFeature {
+		if m, _ := k.Gossip.Member(p.Name); m.Status == membership.StatusAlive && m.Feature >= visitFeature {
 			isMember := slices.ContainsFunc(members, func(m kithtype.ConsensusMember) bool { return m.Name == p.Name })
 			live = append(live, livePeer{p, m, isMember})
 		}
@@ -101,7 +101,7 @@ func (p livePeer) visits() (all []visit) {
 }
 
 // visitPeers makes this node's visits, until ctx ends. It looks for new ones after a value on changed.
-func (n Node) visitPeers(ctx context.Context, changed <-chan struct{}) {
+func (k Keeper) visitPeers(ctx context.Context, changed <-chan struct{}) {
 	var done map[visit]bool
 	var due <-chan time.Time
 	for pause, again := minVisitPause, false; ; pause = min(2*pause, maxVisitPause) {
@@ -114,7 +114,7 @@ func (n Node) visitPeers(ctx context.Context, changed <-chan struct{}) {
 		}
 
 		due = nil
-		if done, again = n.visitAll(ctx, done); again {
+		if done, again = k.visitAll(ctx, done); again {
 			due = time.After(pause)
 		}
 	}
@@ -122,11 +122,11 @@ func (n Node) visitPeers(ctx context.Context, changed <-chan struct{}) {
 
 // visitAll makes one round of visits, except those that are done. It returns the visits that are done
 // now, and whether there are others.
-func (n Node) visitAll(ctx context.Context, before map[visit]bool) (done map[visit]bool, again bool) {
+func (k Keeper) visitAll(ctx context.Context, before map[visit]bool) (done map[visit]bool, again bool) {
 	var all []visit
-	live := n.livePeers(n.List.Get())
+	live := k.livePeers(k.List.Get())
 	for _, p := range live {
-		if visits := p.visits(); len(visits) > 0 && slices.Contains(visitorsOf(live, p.Name), n.Endpoint.Self.Name) {
+		if visits := p.visits(); len(visits) > 0 && slices.Contains(visitorsOf(live, p.Name), k.Endpoint.Self.Name) {
 			all = append(all, visits...)
 		}
 	}
@@ -137,7 +137,7 @@ func (n Node) visitAll(ctx context.Context, before map[visit]bool) (done map[vis
 	var visiting sync.WaitGroup
 	for i, v := range all {
 		if results[i] = before[v]; !results[i] {
-			visiting.Go(func() { results[i] = n.Link.Visit(ctx, v.name, v.addr, v.messagePort) && v.once })
+			visiting.Go(func() { results[i] = k.Link.Visit(ctx, v.name, v.addr, v.messagePort) && v.once })
 		}
 	}
 	visiting.Wait()

@@ -1,4 +1,4 @@
-package upkeep
+package gossip
 
 import (
 	"context"
@@ -28,8 +28,8 @@ const (
 // greetObservers probes the observers of the replicated state that gossip does not know, once each,
 // while this node is new. If all voters have restarted at once, that is how observers learn of it,
 // and of new addresses while DNS is stale or down. The probe names no node, so that it recruits none.
-func (n Node) greetObservers(ctx context.Context) {
-	if self, _ := n.Gossip.Member(n.Endpoint.Self.Name); self.Observer {
+func (k Keeper) greetObservers(ctx context.Context) {
+	if self, _ := k.Gossip.Member(k.Self); self.Observer {
 		return
 	}
 
@@ -39,8 +39,8 @@ func (n Node) greetObservers(ctx context.Context) {
 
 	greeted := make(map[uint64]bool)
 	for began := time.Now(); time.Since(began) < greetTime && wakeup.Sleep(ctx, greetEvery); {
-		for _, o := range n.Raft.Observers() {
-			if _, known := n.Gossip.Member(o.Name); known || greeted[o.Incarnation] {
+		for _, o := range k.Raft.Observers() {
+			if _, known := k.Gossip.Member(o.Name); known || greeted[o.Incarnation] {
 				continue
 			}
 
@@ -48,7 +48,7 @@ func (n Node) greetObservers(ctx context.Context) {
 			slots <- struct{}{}
 			dials.Go(func() {
 				defer func() { <-slots }()
-				_, _, _ = n.Link.Dial(ctx, link.Call{Addr: o.Addr.String(), Purpose: link.Probe}) // it may be gone
+				_, _, _ = k.Link.Dial(ctx, link.Call{Addr: o.Addr.String(), Purpose: link.Probe}) // it may be gone
 			})
 		}
 	}
@@ -60,12 +60,12 @@ func (n Node) greetObservers(ctx context.Context) {
 //
 // It acts on those that are unregistered in two rounds in a row, which excludes observers that are
 // starting or leaving.
-func (n Node) verifyObservers(ctx context.Context) {
+func (k Keeper) verifyObservers(ctx context.Context) {
 	var before map[membership.Incarnation]bool
 	for wakeup.Sleep(ctx, verifyEvery) {
 		now := make(map[membership.Incarnation]bool)
 		var suspects []membership.Member
-		for _, m := range n.unregisteredObservers() {
+		for _, m := range k.unregisteredObservers() {
 			now[m.Incarnation] = true
 			if before[m.Incarnation] {
 				suspects = append(suspects, m)
@@ -74,7 +74,7 @@ func (n Node) verifyObservers(ctx context.Context) {
 		before = now
 
 		for some := range slices.Chunk(suspects, verifyAtOnce) {
-			n.verifyMembers(ctx, some)
+			k.verifyMembers(ctx, some)
 		}
 	}
 }
@@ -82,43 +82,43 @@ func (n Node) verifyObservers(ctx context.Context) {
 // verifyMembers verifies those of the members that are still unregistered in the current state. A
 // node that is behind or cut off verifies none: it would report observers as dead that the others
 // reach.
-func (n Node) verifyMembers(ctx context.Context, members []membership.Member) {
+func (k Keeper) verifyMembers(ctx context.Context, members []membership.Member) {
 	reading, cancel := late.From(ctx).WithTimeout(ctx, verifyEvery, late.Commit)
 	defer cancel()
-	if n.Raft.Barrier(reading) != nil {
+	if k.Raft.Barrier(reading) != nil {
 		return
 	}
 
 	var dials sync.WaitGroup
 	defer dials.Wait()
-	known := n.registeredNames()
+	known := k.registeredNames()
 	for _, m := range members {
 		if known[m.Name] {
 			continue
 		}
 		dials.Go(func() {
-			if err := n.Gossip.Verify(ctx, m); err != nil {
-				n.Log.Debug("cannot verify an observer", "observer", m.Name, "error", err)
+			if err := k.Gossip.Verify(ctx, m); err != nil {
+				k.Log.Debug("cannot verify an observer", "observer", m.Name, "error", err)
 			}
 		})
 	}
 }
 
 // unregisteredObservers returns the other observers of gossip that the cluster does not have.
-func (n Node) unregisteredObservers() []membership.Member {
-	known := n.registeredNames()
-	return slices.DeleteFunc(n.Gossip.Members(), func(m membership.Member) bool {
+func (k Keeper) unregisteredObservers() []membership.Member {
+	known := k.registeredNames()
+	return slices.DeleteFunc(k.Gossip.Members(), func(m membership.Member) bool {
 		return !m.Observer || m.Local || known[m.Name]
 	})
 }
 
 // registeredNames returns the names of the peers, and of the observers in the local state.
-func (n Node) registeredNames() map[string]bool {
+func (k Keeper) registeredNames() map[string]bool {
 	names := make(map[string]bool)
-	for _, p := range n.List.Get().Peers {
+	for _, p := range k.List.Get().Peers {
 		names[p.Name] = true
 	}
-	for _, o := range n.Raft.Observers() {
+	for _, o := range k.Raft.Observers() {
 		names[o.Name] = true
 	}
 	return names
