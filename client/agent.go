@@ -14,13 +14,13 @@ type agent struct {
 	base string // scheme://host:port[/path], without a slash at the end, or unix:PATH
 
 	created time.Time
-	replied atomic.Int64 // when it last replied, since created; negative after a failure
+	replied atomic.Int64 // time of the last reply, relative to created; negative after a failure
 
 	answering probe // whether it replies
 	current   probe // whether it has all committed changes
 	http2     probe // whether it speaks HTTP/2
 
-	watches atomic.Int32 // that could share a connection
+	watches atomic.Int32 // number of watches that could share a connection
 }
 
 func newAgent(base string) *agent {
@@ -38,30 +38,31 @@ func (a *agent) answers(replied bool) {
 	a.replied.Store(int64(at))
 }
 
-// repliedWithin reports whether the agent has replied in that time, and has not failed since.
+// repliedWithin reports whether the agent has replied within the last d, and has not failed since.
 func (a *agent) repliedWithin(d time.Duration) bool {
 	at := time.Duration(a.replied.Load())
 	return at >= 0 && time.Since(a.created)-at < d
 }
 
-// leave makes further requests go to the agent after a, unless they go to another one already.
+// leave directs further requests to the agent after a, unless the client has already left a.
 func (c *Client) leave(a *agent) {
 	i := int32(slices.Index(c.agents, a))
 	c.current.CompareAndSwap(i, (i+1)%int32(len(c.agents)))
 }
 
-// only returns a copy of c that uses no other agent than a.
+// only returns a copy of c that uses only the agent a.
 func (c *Client) only(a *agent) *Client {
 	single := *c
 	single.agents, single.current = []*agent{a}, new(atomic.Int32)
 	return &single
 }
 
-// pinned returns a copy of c that uses only the present agent. Its failures do not move c.
+// pinned returns a copy of c that uses only the current agent. Failures of the copy do not make c
+// change agents.
 func (c *Client) pinned() *Client { return c.only(c.agents[c.current.Load()]) }
 
-// ask sends a request of the client's own to one agent. It names no session, which the connection
-// would keep alive.
+// ask sends an internal request, such as a check, to one agent. The request names no session,
+// because its connection would then keep that session alive.
 func (c *Client) ask(ctx context.Context, a *agent, r request) error {
 	_, _, err := c.only(a).As("").do(ctx, r)
 	return err
@@ -82,8 +83,8 @@ type probe struct {
 
 func newProbe() probe { return probe{turn: make(chan struct{}, 1)} }
 
-// result returns the result of a check that has ended after since. If there is none, it calls check.
-// It blocks until then or until ctx ends.
+// result returns the result of a check that ended after since. If there is no such result, it calls
+// check. It blocks until it has a result or ctx ends.
 func (p *probe) result(ctx context.Context, since time.Time, check func() error) error {
 	select {
 	case p.turn <- struct{}{}:

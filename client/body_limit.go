@@ -8,8 +8,9 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// checkBodySize refuses a body that is too large. An agent would close the connection, and then
-// the outcome would be unknown. For a value beyond MaxValue, it asks for the limit of the cluster.
+// checkBodySize refuses a body that is too large. An agent would close the connection, and then the
+// outcome would be unknown. For a value larger than MaxValue, checkBodySize asks for the limit of
+// the cluster.
 func (c *Client) checkBodySize(ctx context.Context, r request) error {
 	limit, source := r.maxBody, ""
 	if limit == 0 {

@@ -10,7 +10,7 @@ import (
 
 // scanChange decodes the usual form of a [KeyChange]: fields in the server's order, no TTL, and
 // strings of ASCII without escapes. For all other input ok is false, and package json decodes it.
-// That package is the largest cost of a watcher outside the kernel.
+// The shortcut exists because package json is a watcher's largest cost outside the kernel.
 func scanChange(data string) (k KeyChange, ok bool) {
 	s := changeScanner{rest: data}
 
@@ -18,7 +18,7 @@ func scanChange(data string) (k KeyChange, ok bool) {
 		return KeyChange{}, false
 	}
 	key, _ := s.text(`,"key":"`)
-	k.Key = strings.Clone(key) // or it would keep the whole event in memory
+	k.Key = strings.Clone(key) // a substring would keep the whole event in memory
 	if value, ok := s.text(`,"value":"`); ok {
 		k.Value = new(append(Value{}, value...))
 	}
@@ -41,7 +41,7 @@ func (s *changeScanner) skip(prefix string) (found bool) {
 	return found
 }
 
-// text returns a string whose opening quote is the end of prefix.
+// text consumes and returns the string that follows prefix. The prefix includes the opening quote.
 func (s *changeScanner) text(prefix string) (text string, ok bool) {
 	rest, found := strings.CutPrefix(s.rest, prefix)
 	if !found {

@@ -30,7 +30,7 @@ func (s setup) dial(ctx context.Context, network, addr string, timeout time.Dura
 	return conn, err
 }
 
-// dialTLS is dial with a TLS handshake. It takes over config.
+// dialTLS is dial with a TLS handshake. It takes ownership of config.
 func (s setup) dialTLS(ctx context.Context, network, addr string, config *tls.Config) (net.Conn, error) {
 	conn, err := s.dial(ctx, network, addr, handshakeTimeout)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s setup) dialTLS(ctx context.Context, network, addr string, config *tls.Co
 	return secure, nil
 }
 
-// allNeedDNS reports whether each of the addresses of agents has a host name.
+// allNeedDNS reports whether every agent address has a host name.
 func allNeedDNS(bases []string) bool {
 	return !slices.ContainsFunc(bases, func(base string) bool {
 		u, err := url.Parse(base)

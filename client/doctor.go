@@ -9,7 +9,7 @@ import (
 
 // Diagnosis is the reply to GET /doctor.
 type Diagnosis struct {
-	Node string `json:"node"` // that has answered
+	Node string `json:"node"` // the node that answered
 	// Healthy reports whether all findings are [LevelOK].
 	Healthy bool `json:"healthy"`
 	// Findings are the results of all checks.

@@ -28,8 +28,8 @@ var (
 	ErrStateLost = outcome.ErrStateLost
 	// ErrRemoved means that the agent's node was removed from the cluster.
 	ErrRemoved = outcome.ErrRemoved
-	// ErrOverloaded means that the agent, or this client, has had too many calls in progress for
-	// as long as the call could wait. Nothing was changed.
+	// ErrOverloaded means that the agent or this client had too many calls in progress, and the
+	// call could not wait any longer. Nothing was changed.
 	ErrOverloaded = outcome.ErrOverloaded
 	// ErrSessionEnded means that the session that the call belongs to has ended.
 	ErrSessionEnded = outcome.ErrSessionEnded
@@ -75,7 +75,7 @@ func (sessionClosed) Error() string { return "kith: session closed" }
 
 func (sessionClosed) Is(target error) bool { return target == ErrClosed }
 
-// staleError matches [ErrStale], and its cause unless that is nil.
+// staleError matches [ErrStale]. It also matches its cause, if it has one.
 type staleError struct {
 	text  string
 	cause error
@@ -87,7 +87,7 @@ func asStale(err error) error {
 		return err
 	}
 	if e, ok := errors.AsType[*outcome.Error](err); ok {
-		err = e.Err // the operation may be a check of the client's own
+		err = e.Err // drop the operation, which may be an internal check
 	}
 	return &staleError{err.Error(), err}
 }
@@ -160,7 +160,7 @@ type ReplyError struct {
 	Err error
 
 	reason  string // "" if the reply has none
-	foreign bool   // the reply is not of this API
+	foreign bool   // the reply does not come from the kith API
 
 	retryAfter time.Duration // 0 unless the status is 429
 }

@@ -17,7 +17,7 @@ import (
 type Fenced struct {
 	c      *Client
 	fences []string
-	err    error // of an invalid holder
+	err    error // set if a holder is invalid
 }
 
 // IfHeld returns a writer whose changes take effect only while h, and all of more, are held:

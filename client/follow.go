@@ -15,12 +15,13 @@ import (
 type cursor[T any] interface {
 	// resume sets the parameters with which the next stream begins.
 	resume(query url.Values)
-	// advance passes an event to yield, unless the caller has it already. It returns false if yield
-	// has.
+	// advance passes an event to yield, unless the caller has already received it. It returns false
+	// if yield returns false.
 	advance(event T, yield func(T) bool) bool
 }
 
-// follow returns the events of one stream after the other, as [Client.Watch] describes.
+// follow returns the events of a stream, and reopens the stream after failures, as [Client.Watch]
+// describes.
 func follow[T any](ctx context.Context, c *Client, r request, decode decoder[T], start func() cursor[T]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		f := follower[T]{c: c, cursor: start(), attempts: c.newAttempts(), yield: yield}
@@ -82,8 +83,8 @@ func (f *follower[T]) run(ctx context.Context, r request, decode decoder[T]) err
 	}
 }
 
-// notified handles what the agent says about itself. With several agents, the guard has until the
-// second notice to find a better one.
+// notified handles a notice in which the agent says whether it is stale. With several agents, it
+// reports an outage only at the second notice, so that the guard has time to find a better agent.
 func (f *follower[T]) notified(stale error) bool {
 	if stale == nil {
 		f.notices, f.reported = 0, false
@@ -128,19 +129,19 @@ func (c *Client) newAttempts() *attempts {
 	}
 }
 
-// failed records an attempt that has ended with err after some time. It returns the final error,
-// or nil for another attempt. If stale is not nil, no agent can serve the request at present, and
-// that attempt follows a pause.
+// failed records an attempt that ended with err. It returns the final error, or nil if the caller
+// should try again. If stale is not nil, no agent can serve the request at present, and the caller
+// should pause before the next attempt.
 //
-// Agents that run without a majority, or are silent, are worth waiting for. If all refuse
-// connections, the request ends.
+// The request keeps waiting for agents that lack a majority or are silent. It ends if all agents
+// refuse connections.
 func (a *attempts) failed(err error, accepted bool, lasted time.Duration) (stale, final error) {
 	silent := isSilent(err)
 	switch {
 	case !a.patient, !otherAgentMayHelp(err) && !errors.Is(err, ErrStreamEnded):
 		return nil, err
 
-	case accepted && a.agents == 1 && !silent: // it has ended, and may not return
+	case accepted && a.agents == 1 && !silent: // the only agent has ended the request, and may not come back
 		return nil, err
 
 	case accepted:

@@ -83,8 +83,8 @@ func (c *Client) Functions(ctx context.Context) (all Functions, err error) {
 type FunctionOptions struct {
 	// Concurrency limits how many calls run at a time, by default 256.
 	Concurrency int
-	// Priority determines which node is called: one with the lowest value. The default is 50, see
-	// [transport.Priority].
+	// Priority determines which node is called: calls prefer the lowest value. The default is 50,
+	// see [transport.Priority].
 	Priority int
 	// TimeLimit ends the context of each call. By default only the caller limits it.
 	TimeLimit time.Duration
@@ -113,17 +113,16 @@ func (o FunctionOptions) query() url.Values {
 }
 
 // ServeFunction makes the agent's node handle a subject with fn, like kith.Node.Handle, until ctx
-// ends. Then calls go to other nodes, and those in progress have o.DrainTimeout to finish. The
-// result is the cause of ctx, or why the stream of calls has ended earlier, as for
-// [Client.WatchNodes]; then the contexts of all calls end. It returns when no call of fn is
-// running.
+// ends. Then calls go to other nodes, and those in progress have o.DrainTimeout to finish.
+// ServeFunction returns the cause of ctx. If the stream of calls ends earlier, it cancels all calls
+// and returns an error as [Client.WatchNodes] does. It returns only when no call of fn is running.
 //
-// If the agent is silent or stale and the client has a better one, the calls in progress end, the
+// If the agent is silent or stale and the client has a better agent, the calls in progress end, the
 // function moves there, and o.Ready is called again.
 //
-// fn runs on a goroutine of its own for each call; a panic ends the program. An error of fn reaches
-// the caller with the code of a *transport.RemoteError, or none. If the node has a handler for the
-// subject, the error is [transport.ErrHandled].
+// fn runs on a goroutine of its own for each call; a panic ends the program. An error from fn
+// reaches the caller, and keeps its code if it is a *transport.RemoteError. If the node already has
+// a handler for the subject, the error is [transport.ErrHandled].
 func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Handler, o FunctionOptions) error {
 	for {
 		if err := c.serveFunction(ctx, name, fn, o); !errors.Is(err, ErrStale) || ctx.Err() != nil {
@@ -157,7 +156,7 @@ func (c *Client) serveFunction(ctx context.Context, name string, fn transport.Ha
 
 	r := request{op: "serve", name: name, path: namePath("/serve/", name), query: o.query()}
 	r.outage = c.newOutage()
-	r.opened = func(from *agent) { s.c = c.only(from) } // the agent that sends a call needs its result
+	r.opened = func(from *agent) { s.c = c.only(from) } // results must go to the agent that sent the call
 
 	for event, err := range readStream(serving, c, r, decodeFunctionEvent) {
 		switch {

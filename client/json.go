@@ -66,8 +66,8 @@ func (v *Value) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Int64 is an integer that JSON has as a decimal string, because many readers keep only 53 bits of a
-// number. It decodes both, without loss.
+// Int64 is an integer that is encoded in JSON as a decimal string, because many readers keep only
+// 53 bits of a number. It decodes from a string or a number, without loss.
 type Int64 int64
 
 // MarshalJSON encodes n as a string.
@@ -92,7 +92,7 @@ func (n *Int64) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Millis is a duration that JSON has as a number of milliseconds.
+// Millis is a duration that is encoded in JSON as a number of milliseconds.
 type Millis time.Duration
 
 // MarshalJSON encodes m as milliseconds, to the microsecond.

@@ -27,8 +27,8 @@ import (
 type LockOptions struct {
 	// Name is the name that others see; "" is the client's ID. It need not be unique.
 	Name string
-	// Limit is how many may hold the lock at a time; 0 is 1. Each session sets its own: it holds
-	// the lock only while no more than that number hold it in all.
+	// Limit is how many holders the lock may have at a time; 0 means 1. Each session sets its own
+	// limit, and holds the lock only while the total number of holders is within that limit.
 	Limit int
 	// Data is shown to others beside the name.
 	Data []byte
@@ -43,7 +43,8 @@ type JoinOptions struct {
 	// ByPID, if not 0, is the number of leaders of a group with group.ByPID. The member has the PID of
 	// its agent, so the client must have only one address. Join then blocks until the member leads.
 	ByPID int
-	// Preempt, if not 0, is group.Preempt, with the readiness of that agent. It needs ByPID.
+	// Preempt, if not 0, has the effect of group.Preempt. The member counts as ready when its agent
+	// is ready. Preempt needs ByPID.
 	Preempt time.Duration
 }
 
@@ -57,7 +58,7 @@ type Member struct{ *heldSlot }
 type heldSlot struct {
 	session  *Session
 	queue    string
-	path     string // of the queue
+	path     string // the queue's URL path
 	name     string
 	token    uint64
 	position atomic.Int64
@@ -79,9 +80,10 @@ func (h *heldSlot) Name() string { return h.name }
 // Context ends when the slot can no longer be relied on: with the session, or with [ErrReleased],
 // [ErrRevoked] or [ErrLost]. It has the values of the context that was passed to Lock or Join.
 //
-// Its Err and Done look at the clock, and end it and all contexts derived from it if the session's
-// deadline has passed. A derived context does not look itself, and can end late in a busy process.
-// Only the fencing token protects a step that is paused after its check.
+// The context's Err and Done methods read the clock. If the session's deadline has passed, they end
+// the context and all contexts derived from it. A derived context does not read the clock itself,
+// and can end late in a busy process. Only the fencing token protects a step that is paused after
+// its check.
 func (h *heldSlot) Context() context.Context { return h.ctx }
 
 // Fence implements [kv.Holder], for [Client.IfHeld] and [kv.IfHeld].
@@ -114,10 +116,11 @@ func (m Member) Position() int { return int(m.position.Load()) }
 // session ends. If the agent cannot be reached, or is silent or stale, it continues with another
 // of the client's addresses, at the end of the queue.
 //
-// After an error, the session leaves the queue in the background. A proxy in front of the agent must
-// pass hang-ups on. If it does not, and delays the request by more than a second, the slot can stay
-// until the session ends. It can also stay after a time-out at an agent that is cut off, if a load
-// balancer or an immediate restart hides that fault.
+// After an error, the session leaves the queue in the background. A proxy in front of the agent
+// must close its connection to the agent when the client disconnects. If it does not, and delays
+// the request by more than a second, the slot can stay until the session ends. It can also stay
+// after a time-out at an agent that is cut off, if a load balancer or an immediate restart hides
+// that fault.
 func (s *Session) Lock(ctx context.Context, name string, o LockOptions) (Held, error) {
 	return s.lock(ctx, name, o, false)
 }
@@ -170,8 +173,8 @@ func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member
 	return Member{h}, err
 }
 
-// enter takes a slot. Each attempt has a number, with which a later one or takeBack can give up the
-// slot that it may have taken although no reply came.
+// enter takes a slot. An attempt may take a slot even though no reply arrives. So each attempt has
+// a number, with which a later attempt or takeBack can release that slot.
 func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot, error) {
 	waitCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -232,7 +235,7 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 }
 
 // await sends one attempt to take a slot, and returns the header of the reply. It fails if the slot
-// holds and the reply does not arrive, which would block all others.
+// was granted but the reply does not arrive, because the unused slot would block all other waiters.
 func (s *Session) await(ctx context.Context, r request) (http.Header, error) {
 	ctx, stop := untilOverdue(ctx, guardInterval, func(ctx context.Context) bool { return s.granted(ctx, r) })
 	defer stop()
@@ -241,10 +244,10 @@ func (s *Session) await(ctx context.Context, r request) (http.Header, error) {
 	return header, err
 }
 
-// granted reports whether the agent lists the slot of the attempt r as holding.
+// granted reports whether the agent lists the slot of the attempt r as a holder.
 func (s *Session) granted(ctx context.Context, r request) bool {
 	query := url.Values{"explain": {"true"}, "limit": {cmp.Or(r.query.Get("limit"), "0")}}
-	anonymous := s.c.pinned().As("") // or the reply would also have all waiters of the session
+	anonymous := s.c.pinned().As("") // with an ID, the reply would also list all waiters of the session
 
 	var q Queue
 	_, err := anonymous.decode(ctx, request{op: r.op, name: r.name, path: r.path, query: query}, &q)
@@ -276,8 +279,8 @@ func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*
 	return h, nil
 }
 
-// leaveInBackground gives up a slot. It tries until an agent confirms that or finds the request
-// invalid, or the session ends. It returns the last result.
+// leaveInBackground gives up a slot. It retries until an agent confirms the release or finds the
+// request invalid, or the session ends. It returns the last result.
 func (s *Session) leaveInBackground(r request) error {
 	for {
 		err := s.leave(s.ctx, r)
@@ -301,8 +304,8 @@ func (s *Session) leave(ctx context.Context, r request) error {
 // follow updates the position, and ends the slot's context when the slot is lost or revoked. If it
 // fails, renewals still report a revocation, and the deadline still ends the context in time.
 //
-// The stream has a connection of its own, on which nothing else can delay it. If the agent has no
-// room for that, it shares one.
+// The stream has its own connection, so that nothing else can delay it. If the agent has no room
+// for another connection, the stream uses a shared connection.
 func (h *heldSlot) follow() {
 	shared := false
 	for {

@@ -29,13 +29,14 @@ type Nodes struct {
 	Self string `json:"self"`
 	// PeersError is why the newest content of the peers file was not applied, "" if it was.
 	PeersError string `json:"peers_error,omitempty"`
-	// Nodes are sorted by PID, those without one last, then by name.
+	// Nodes are sorted by PID, then by name. Nodes without a PID come last.
 	Nodes []NodeInfo `json:"nodes"`
 }
 
 // NodeInfo is a member of the cluster, a listed peer, or both.
 type NodeInfo struct {
-	// PID is what the node claims; before it was seen, what the list says.
+	// PID is the precedence ID that the node reports. For a node that was never seen, it comes from
+	// the peers list.
 	PID uint32 `json:"pid"`
 	// Name is the node's name.
 	Name string `json:"name"`
@@ -62,7 +63,8 @@ type NodeInfo struct {
 	Version string `json:"version,omitempty"`
 	// RTT is an estimate of the round trip from the answering node, 0 without one.
 	RTT Millis `json:"rtt_ms,omitzero"`
-	// Unreachable: the last attempt of the answering node to reach it failed, for Reason.
+	// Unreachable reports whether the answering node's last attempt to reach this node failed.
+	// Reason says why.
 	Unreachable bool   `json:"unreachable"`
 	Reason      string `json:"reason,omitempty"`
 	// Since is when the answering node learned Status.
@@ -80,8 +82,8 @@ func (n NodeInfo) Missing() bool {
 type NodesEvent struct {
 	// Nodes is the state after the changes.
 	Nodes
-	// Changes since the last event, oldest first: none in the first event, and in one for
-	// another PeersError. Skipped counts those that a slow reader missed.
+	// Changes lists the changes since the last event, oldest first. It is empty in the first event,
+	// and if only PeersError has changed. Skipped counts the changes that a slow reader missed.
 	Changes []NodeChange `json:"changes"`
 	Skipped int          `json:"skipped,omitempty"`
 }
@@ -95,8 +97,8 @@ type NodeChange struct {
 	Name string `json:"name"`
 	// Time is when the change was noticed, by the clock of the answering node.
 	Time time.Time `json:"time"`
-	// PID, Address, Status, Since and Reason are those after the change, Previous is the status
-	// before it.
+	// PID, Address, Status, Since and Reason describe the node after the change. Previous is the
+	// status before the change.
 	PID      uint32    `json:"pid,omitempty"`
 	Address  string    `json:"address,omitempty"`
 	Status   string    `json:"status,omitempty"`

@@ -21,8 +21,9 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// maxRequests bounds the reads of keys that a client has in progress, and its writes. Each takes a
-// connection. Further ones first wait in the client, where giving up costs the agent nothing.
+// maxRequests limits the key reads that a client has in progress, and separately its writes. Each
+// request takes a connection. Further requests first wait in the client, where a timeout costs the
+// agent nothing.
 const maxRequests = 256
 
 func newGate() *admit.Gate {
@@ -35,10 +36,10 @@ func newUserAgent() string {
 	return fmt.Sprintf("%s kith-client (%.8s)", url.PathEscape(filepath.Base(path)), rand.Text())
 }
 
-// admit blocks until r may be sent. It leaves half of the time of ctx for the request: one that is
-// sent at the last moment is work for nothing.
+// admit blocks until r may be sent. It leaves half of ctx's time for the request itself, because a
+// request sent at the last moment would only waste the agent's work.
 func (c *Client) admit(ctx context.Context, r *request) (leave func(), err error) {
-	if !httpwire.IsKeyRequest(r.method, r.path) || r.method == "" && c.stale { // those work during an outage
+	if !httpwire.IsKeyRequest(r.method, r.path) || r.method == "" && c.stale { // stale reads work during an outage
 		return func() {}, nil
 	}
 
@@ -47,7 +48,7 @@ func (c *Client) admit(ctx context.Context, r *request) (leave func(), err error
 		gate = c.reads
 	}
 	if size == int64(len(r.body)) {
-		ctx = fair.WithClient(ctx, "large") // these take turns with the small ones
+		ctx = fair.WithClient(ctx, "large") // large requests take turns with small requests
 	}
 
 	if err := gate.Enter(ctx, size, patience(ctx)/2); err != nil {
@@ -56,8 +57,9 @@ func (c *Client) admit(ctx context.Context, r *request) (leave func(), err error
 	return func() { gate.Leave(size) }, nil
 }
 
-// openPatiently is open that repeats a request when an overloaded agent asks for that, while ctx
-// leaves time for it. The limits of a handler belong to the program, so its callers see the refusal.
+// openPatiently is like open, but retries when an overloaded agent asks for that and ctx leaves
+// enough time. It does not retry calls to handlers: the program has set a handler's limits, so
+// callers should see the refusal.
 func (c *Client) openPatiently(ctx context.Context, r request) (*response, error) {
 	if r.once || r.forHandler {
 		return c.open(ctx, r)

@@ -70,7 +70,7 @@ func (c *Client) listServices(ctx context.Context, stale bool) ([]service.View, 
 
 // joinService adds a member in a session of its own.
 func (c *Client) joinService(ctx context.Context, group, name string, data []byte, ttl time.Duration) (service.Member, error) {
-	// No work must stop before the session ends, so a short TTL may have a short grace.
+	// A service has no work to stop before its session ends, so a short TTL may have a short grace.
 	s, err := c.Session(ctx, SessionOptions{TTL: ttl, Grace: min(ttl/10, DefaultSessionGrace)})
 	if err != nil {
 		return service.Member{}, err
@@ -80,7 +80,7 @@ func (c *Client) joinService(ctx context.Context, group, name string, data []byt
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		s.Close(ctx) // after an error, it expires
+		s.Close(ctx) // if Close fails, the session expires
 		return service.Member{}, err
 	}
 
@@ -89,7 +89,7 @@ func (c *Client) joinService(ctx context.Context, group, name string, data []byt
 			return s.Close(ctx)
 		}
 
-		s.Close(ctx) // which leaves a lost session to expire
+		s.Close(ctx) // Close lets a lost session expire
 		if err := s.c.EndSession(ctx, s.ID()); !errors.Is(err, ErrSessionEnded) {
 			return err
 		}
@@ -168,7 +168,8 @@ func (w *serviceWatch) follow(ctx context.Context, c *Client, name string) error
 	}
 }
 
-// setStale receives the beginning and the end of an outage. Without a view, the watch cannot begin.
+// setStale records the beginning and the end of an outage. An outage before the first view makes
+// the watch fail.
 func (w *serviceWatch) setStale(err error) {
 	if !w.change(func() { w.stale = err != nil }) && err != nil {
 		w.end(err)

@@ -14,9 +14,10 @@ type RetriedShards struct {
 	Shards []int `json:"shards"`
 }
 
-// RetryShards ends the pause of these shards in quarantine, or of all if you name none, as
-// shard.Set.Retry does. It returns those that are in quarantine, and does not wait for their trials.
-// Errors match shard.ErrNoWorkers, or shard.ErrInvalid for an index that the set does not have.
+// RetryShards ends the pause of the given quarantined shards, or of all quarantined shards if you
+// name none, as shard.Set.Retry does. It returns the selected shards that are in quarantine, and
+// does not wait for their trials. Errors match shard.ErrNoWorkers, or shard.ErrInvalid for an index
+// that the set does not have.
 func (c *Client) RetryShards(ctx context.Context, name string, indexes ...int) ([]int, error) {
 	r := request{op: "retry shards", name: name, method: http.MethodPost, path: namePath("/retry-shards/", name), repeatable: true}
 

@@ -14,12 +14,12 @@ type ShardSet struct {
 	Name string `json:"name"`
 	// Count is the number of its shards.
 	Count int `json:"count"`
-	// Workers are in the order in which they joined. The first one plans.
+	// Workers are in the order in which they joined. The first worker assigns the shards.
 	Workers []ShardWorker `json:"workers"`
 	// Owners has the indexes of the shards of each node that owns any, by the name of the node.
 	Owners map[string][]int `json:"owners"`
-	// Shards are sorted by index. In [ShardSets] they are only those that move, drain, load too
-	// long, are quarantined, or have no owner.
+	// Shards are sorted by index. [ShardSets] lists only shards that are moving, draining, slow to
+	// load, quarantined, or without an owner.
 	Shards []ShardInfo `json:"shards"`
 	// Blocked says why shards get no owner and what to do about it, "" if nothing keeps them from
 	// the workers.
@@ -36,7 +36,8 @@ type ShardWorker struct {
 	Token uint64 `json:"token"`
 	// Weight determines its share of the shards.
 	Weight int `json:"weight"`
-	// Owned is the number of shards that it has, and Planned the number that it is to have.
+	// Owned is the number of shards that it has, and Planned the number that the plan assigns to
+	// it.
 	Owned   int `json:"owned"`
 	Planned int `json:"planned"`
 	// Leaving means that it hands all its shards over.
@@ -45,7 +46,7 @@ type ShardWorker struct {
 	Age Millis `json:"age_ms"`
 	// MaxShards is the most shards that it takes, 0 for any number.
 	MaxShards int `json:"max_shards,omitempty"`
-	// Failing means that its shards keep failing, so it gets no others.
+	// Failing means that its shards keep failing, so it gets no further shards.
 	Failing bool `json:"failing,omitempty"`
 	// Unreachable means that the other workers cannot call its node, so it hands its shards over.
 	Unreachable bool `json:"unreachable,omitempty"`

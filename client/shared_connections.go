@@ -10,11 +10,12 @@ import (
 	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
-// Many watches of keys share one connection with HTTP/2, and so do the streams of held slots for
-// which the agent has no other room. Nothing else does: sessions belong to connections.
+// With HTTP/2, many key watches share one connection. The streams of held slots also use it if the
+// agent has no room for more connections. Other requests never use it, because agents tie sessions
+// to connections.
 
 const (
-	// ownConnections is how many watches at one agent have a connection each.
+	// ownConnections is the number of watches per agent that get their own connection.
 	ownConnections = 8
 	// streamWindow is how many bytes a watch on a shared connection may leave unread. Package http
 	// allows less than 4 MiB for the whole connection.
@@ -32,7 +33,8 @@ func (c *Client) newSharedClient() (*http.Client, error) {
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	transport.HTTP2 = &http.HTTP2Config{
-		// Not earlier: watches must report a silent agent as silent, not as a lost connection.
+		// Do not ping earlier: watches must report a silent agent as silent, not as a lost
+		// connection.
 		SendPingTimeout: c.silence,
 		// Watches that are not read must not use up the buffer of the connection.
 		MaxReceiveBufferPerStream:     streamWindow,

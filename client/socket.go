@@ -24,7 +24,8 @@ func requestURL(base string) string {
 	return base
 }
 
-// socketAddress returns the unix socket that the address of a URL stands for, else its arguments.
+// socketAddress returns the unix socket that the address of a URL stands for. For other addresses
+// it returns its arguments unchanged.
 func socketAddress(network, addr string) (_, _ string) {
 	host, _, _ := net.SplitHostPort(addr)
 	if name, ok := strings.CutSuffix(host, socketHost); ok {

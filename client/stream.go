@@ -16,7 +16,7 @@ import (
 // decoder decodes the event with this name. known is false for events that this release skips.
 type decoder[T any] func(name, data string) (event T, known bool, err error)
 
-// readStream returns the decoded events of one stream, without those that decode does not know.
+// readStream returns the decoded events of one stream, and skips events that decode does not know.
 func readStream[T any](ctx context.Context, c *Client, r request, decode decoder[T]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		err := stream(ctx, c, r, decode, func(event T) bool { return yield(event, nil) }, nil)
@@ -27,8 +27,8 @@ func readStream[T any](ctx context.Context, c *Client, r request, decode decoder
 	}
 }
 
-// stream passes the events of one stream to handle, and what the agent says about itself to
-// notified, unless that is nil. It returns nil if one of them returns false, and otherwise why the
+// stream passes the events of one stream to handle, and the agent's staleness notices to notified,
+// unless notified is nil. It returns nil if either function returns false, and otherwise why the
 // stream has ended.
 func stream[T any](ctx context.Context, c *Client, r request, decode decoder[T], handle func(T) bool, notified func(stale error) bool) error {
 	streamCtx, cancel := context.WithCancelCause(ctx)

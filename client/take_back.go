@@ -10,13 +10,14 @@ import (
 )
 
 // An attempt to take a slot can succeed although its caller has got an error. The slot would then
-// block others for the rest of the session, so the session takes the attempt back.
+// block others for the rest of the session, so the session releases it ("takes the attempt back").
 
 // takeBackDelay is how late an attempt may arrive at an agent, and still be taken back.
 const takeBackDelay = time.Second
 
-// takeBack gives up the slot of an attempt of r, in the background. If there is none, it looks once
-// more: behind a proxy that hides the hang-up, it can overtake the attempt.
+// takeBack releases, in the background, the slot that an attempt of r may have taken. If there is
+// no slot, it tries once more later: behind a proxy that hides the disconnect, the release can
+// overtake the attempt.
 func (s *Session) takeBack(r request, attempt string) {
 	leave := takeBackRequest(r, attempt)
 	s.spawn(func() {
@@ -26,15 +27,16 @@ func (s *Session) takeBack(r request, attempt string) {
 	})
 }
 
-// takeBackRetried is for an attempt that the next one takes back, but can overtake.
+// takeBackRetried takes back an attempt that was retried. The retry also takes the attempt back,
+// but may reach the agent before the attempt does.
 func (s *Session) takeBackRetried(r request, attempt string) {
 	leave := takeBackRequest(r, attempt)
 	s.later(func() { s.leaveInBackground(leave) })
 }
 
-// takeBackTimedOut is for an attempt whose time-out an agent has reported. That agent gives up the
-// slot, unless it is cut off or has failed. Programs that poll a lock have many time-outs, so these
-// share one check of the agent.
+// takeBackTimedOut takes back an attempt for which an agent has reported a timeout. That agent
+// releases the slot itself, unless it is cut off or has failed. Programs that poll a lock have many
+// timeouts, so these calls share one check of the agent.
 func (s *Session) takeBackTimedOut(r request, attempt string, at *agent) {
 	leave := takeBackRequest(r, attempt)
 	s.later(func() {

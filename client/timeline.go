@@ -16,12 +16,13 @@ import (
 type Timeline struct {
 	// Events are what has happened in the cluster, the oldest first.
 	Events []kithtype.TimelineEvent `json:"events"`
-	// Silent are the listed peers that did not answer. What only they have noticed is missing.
+	// Silent are the listed peers that did not answer. Events that only those peers have seen are
+	// missing.
 	Silent []string `json:"silent"`
 }
 
-// Timeline returns what has happened in the cluster after a time, the zero time for all that the
-// nodes remember. In a fleet the agent asks the same nodes as for [Client.Diagnose].
+// Timeline returns the cluster's events after since. With the zero time, it returns all events that
+// the nodes remember. In a fleet the agent asks the same nodes as for [Client.Diagnose].
 func (c *Client) Timeline(ctx context.Context, since time.Time) (t Timeline, err error) {
 	_, err = c.decode(ctx, timelineRequest(since), &t)
 	return t, err

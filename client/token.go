@@ -11,9 +11,9 @@ import (
 )
 
 // WithTokenFile makes the client send the token in a file. When an agent refuses the token, the
-// client reads the file again, and repeats the request if it has another one. So sessions outlast a
-// change of the token. [New] reads the file, and fails if it cannot, unless it is given a token to
-// begin with.
+// client reads the file again, and repeats the request if the token has changed. So sessions
+// survive a token rotation. Unless you pass it an initial token, [New] reads the file and fails if
+// it cannot.
 func WithTokenFile(path string) Option {
 	return func(c *Client) { c.setup.tokenFile = path }
 }
@@ -45,7 +45,8 @@ func validToken(token string) bool {
 
 func (b *bearer) get() string { return *b.text.Load() }
 
-// renew reports whether err refuses the token that was sent, and the file has another one now.
+// renew reports whether err refuses the token that was sent, and the file now holds a different
+// token.
 func (b *bearer) renew(sent string, err error) bool {
 	if e, ok := errors.AsType[*ReplyError](err); b.file == "" || !ok || e.Code != http.StatusUnauthorized {
 		return false

@@ -44,8 +44,8 @@ func (c *Client) WaitChange(ctx context.Context, name string, at kv.Revision) (k
 	}
 }
 
-// waitWasAccepted reports whether an agent had begun a wait that has failed. Agents do not
-// acknowledge that, so it infers it from a connection that has lasted.
+// waitWasAccepted reports whether an agent had accepted a wait before the wait failed. Agents do
+// not acknowledge waits, so waitWasAccepted infers the answer from how long the connection lasted.
 func waitWasAccepted(err error, lasted time.Duration) bool {
 	if errors.Is(err, ErrStale) {
 		return true
@@ -60,15 +60,15 @@ func waitWasAccepted(err error, lasted time.Duration) bool {
 
 // changeWait is one call of [Client.WaitChange].
 //
-// The revision 0 means the next change that the agent sees, so a second request could miss one. If
-// there may be a second, the wait begins by reading the revision of the name's last change.
+// The revision 0 means the next change that the agent sees, so a retry could miss a change. If a
+// retry is possible, the wait begins by reading the revision of the name's last change.
 type changeWait struct {
 	c        *Client
 	name     string
 	at       kv.Revision
 	attempts *attempts
 
-	before *kv.Revision // that revision, nil until it has been read
+	before *kv.Revision // the revision of the name's last change; nil until it has been read
 }
 
 // attempt blocks until there is a change, or until no agent continues the wait at once.
@@ -116,8 +116,9 @@ func (w *changeWait) await(ctx context.Context, r request, since kv.Revision) (k
 	return revision, err
 }
 
-// resume waits for a change after w.before. No request expresses that, so it reads the revision
-// between waits for the next change. That falls to 0 when the cluster forgets a deletion.
+// resume waits for a change after w.before. The API has no request for that, so resume alternates
+// between reading the revision and waiting for the next change. The revision drops to 0 when the
+// cluster forgets a deletion.
 func (w *changeWait) resume(ctx context.Context) (kv.Revision, error) {
 	r := w.request()
 	r.timeout, r.wait = recheckInterval, false
@@ -147,7 +148,7 @@ func (w *changeWait) request() request {
 }
 
 // lastChange returns the revision of the last change of anything with the name, 0 if there is none.
-// The list of a lock's holders has it, also if there is no such lock.
+// The reply that lists a lock's holders includes that revision, even if there is no such lock.
 func (c *Client) lastChange(ctx context.Context, name string) (kv.Revision, error) {
 	return c.revision(ctx, request{op: "wait", name: name, path: namePath("/locks/", name), query: limitQuery(1)})
 }

@@ -56,7 +56,7 @@ func NewKeyChange(c kv.Change) KeyChange {
 	return k
 }
 
-// change returns k as package kv has it, false for a kind that this release does not know.
+// change converts k to a kv.Change. It returns false for a kind that this release does not know.
 func (k KeyChange) change() (kv.Change, bool) {
 	c := kv.Change{Previous: k.Previous, Existing: k.Existing, Last: k.Last}
 	c.Key, c.Revision, c.Created, c.TTL, c.Ephemeral = k.Key, k.Revision, k.Created, time.Duration(k.TTL), k.Ephemeral
@@ -82,8 +82,8 @@ func (c *Client) Fire(ctx context.Context, name string, ifRevision kv.Revision) 
 // keys, or, if after is not 0, the changes after that revision.
 //
 // If the client has several addresses and the agent fails, or is silent or stale, the watch
-// continues at another one. It neither loses nor repeats a change. If it was interrupted among the
-// present keys, a Resync precedes them again.
+// continues at another one. It neither loses nor repeats a change. If it was interrupted while it
+// listed the present keys, it yields a Resync and lists them again.
 //
 // If no agent is current, the watch yields an error that matches [ErrStale], unless the client is
 // from [Client.OnStale] or [Client.Stale]. Continue the loop to resume when an agent has caught up.
@@ -119,10 +119,10 @@ const unreachedRevision kv.Revision = 1 << 62
 
 // changeCursor is the position of a watch of keys.
 type changeCursor struct {
-	after   kv.Revision // the caller has all changes up to it
-	partial int         // how many changes of the next revision it has
+	after   kv.Revision // the caller has all changes up to this revision
+	partial int         // how many changes of the next revision the caller has
 	repeats int         // how many of those the current stream has yet to repeat
-	resync  bool        // it has a part of the state, or all at revision 0: no revision continues that
+	resync  bool        // no revision to resume from: the caller's state is partial, or at revision 0
 }
 
 func (c *changeCursor) resume(query url.Values) {

@@ -17,8 +17,8 @@ const (
 )
 
 // writeCheck makes sure that an agent answers before it gets a change that must not be made twice.
-// An open connection does not show that: proxies accept connections for dead agents, and kernels
-// for paused ones. Once the change is sent, it can no longer go to another agent.
+// An open connection is no proof: proxies accept connections for dead agents, and kernels accept
+// them for paused agents. Once the change is sent, it can no longer go to another agent.
 //
 // The zero value checks nothing.
 type writeCheck struct {
@@ -46,8 +46,8 @@ func (w *writeCheck) before(ctx context.Context) error {
 	return err
 }
 
-// connection checks the agent if the change is about to use a new connection: the former one may
-// have ended with the agent.
+// connection checks the agent if the change is about to use a new connection: the previous
+// connection may have closed because the agent died.
 func (w *writeCheck) connection(ctx context.Context, conn httptrace.GotConnInfo) error {
 	if w.c == nil || conn.Reused {
 		return nil

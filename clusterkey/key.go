@@ -1,5 +1,5 @@
 // Package clusterkey has the cluster key and everything that is derived from it. Most programs do
-// not need it: they pass the key's text in kith.Config.Key. It is for those that use a message
+// not need it: they pass the key's text in kith.Config.Key. It is for programs that use a message
 // engine directly, or write one.
 //
 // A cluster has one key of 32 random bytes, and two while the key is changed. Only programs that
@@ -10,8 +10,8 @@
 //   - [Key.TLS]: a certificate authority for TLS 1.3 in both directions on the
 //     control port. The authority is the same on every node; leaf certificates
 //     are minted in memory at start and never written down;
-//   - [Key.CurveServer], [Key.CurveNode], [Key.CurveClient]: key pairs for CURVE
-//     on the message port: of all nodes, of one node, of a program outside.
+//   - [Key.CurveServer], [Key.CurveNode], [Key.CurveClient]: key pairs for CURVE on the message
+//     port, for all nodes, for one node, and for an external program respectively.
 package clusterkey
 
 import (
@@ -49,7 +49,7 @@ var ErrMalformed = errors.New("secret: malformed key")
 type Key struct {
 	b      [Size]byte
 	second [Size]byte // zero if there is none
-	former bool       // second was in use before b; otherwise it will be after it
+	former bool       // second is the previous key; otherwise it is the next key
 }
 
 // New returns a fresh random key.
@@ -71,9 +71,10 @@ func (k Key) All() []Key {
 	return all
 }
 
-// Rotate returns the Key for the next step of a change of the cluster's key, and its number: with 1
-// the nodes accept a new key, with 2 they use it and accept the former one, and with 3 they accept
-// only the new one. All nodes must have taken one step before the first takes the next.
+// Rotate returns the Key for the next step of a key rotation, and the number of that step. In step
+// 1 the nodes accept a new key. In step 2 they use the new key and still accept the former key. In
+// step 3 they accept only the new key. All nodes must finish a step before any node takes the next
+// step.
 func (k Key) Rotate() (next Key, step int) {
 	switch {
 	case k.second == [Size]byte{}:

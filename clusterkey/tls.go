@@ -27,8 +27,9 @@ var (
 )
 
 // TLS returns the configurations for accepting and for dialling on the control port: TLS 1.3 only,
-// and both sides prove that they have a key which the other one accepts. Each call creates a new
-// leaf. It has no name of the node, because strangers see it, too.
+// and both sides prove that they have a key that the other side accepts. Each call creates a new
+// leaf certificate. The certificate omits the node's name, because unauthenticated clients see it,
+// too.
 func (k Key) TLS() (server, client *tls.Config, err error) {
 	ca, caKey, err := k.authority()
 	if err != nil {

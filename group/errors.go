@@ -8,8 +8,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 )
 
-// Errors of this package. Calls also return those that package kith defines for all calls to the cluster.
-// kith.OutcomeOf reports whether the call took effect.
+// Errors of this package. Calls also return the errors that package kith defines for all calls to
+// the cluster. kith.OutcomeOf reports whether the call took effect.
 var (
 	// ErrNoMember is returned by Leader if the group has no members, and by Revoke if none has the token.
 	ErrNoMember = errors.New("group: no such member")
