@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// maintenanceVariable keeps an agent from starting its node. The agent is process 1 of a container,
-// which ends with it, and the commands that change a state directory need that directory unlocked.
+// maintenanceVariable keeps an agent from starting its node. Commands that change a state directory
+// need it unlocked, but stopping the agent would stop the container, in which it is process 1.
 const maintenanceVariable = "KITH_MAINTENANCE"
 
 // maintenanceTimeout limits a connection to the health port during maintenance.
@@ -24,7 +24,7 @@ func isOff(value string) bool {
 }
 
 // waitInMaintenance blocks until ctx ends. It reads no file, so it also works where the node cannot
-// start. With --health it is alive and not ready.
+// start. With --health, the agent reports that it is alive but not ready.
 func (a *app) waitInMaintenance(ctx context.Context, o agentOptions, reason string) error {
 	log, err := a.newLogger(o.logLevel, o.logFormat)
 	if err != nil {

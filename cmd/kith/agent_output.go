@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// outputTimeout is how long an agent that ends waits for a write to standard output or error.
+// outputTimeout is how long an exiting agent waits for a write to standard output or error.
 const outputTimeout = time.Second
 
 // awaitBriefly returns the result of a write, or nil if that takes longer than outputTimeout. The

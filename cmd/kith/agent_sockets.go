@@ -25,8 +25,9 @@ func (o *socketOptions) addFlags(f *pflag.FlagSet) {
 	timeFlag(f, &o.timeLimit, "socket-timeout", "`time` that functions may take that are called through --socket-dir (default "+unixsocket.DefaultTimeLimit.String()+")")
 }
 
-// serve serves functions at unix sockets until ctx ends, if a flag asks for that. The agent must run until the returned
-// context ends: then calls in progress are finished. wait ends the gateway and returns its error.
+// serve serves functions at unix sockets until ctx ends, if a flag asks for that. The returned
+// context ends when the calls in progress have finished, and the agent must run until then. wait
+// ends the gateway and returns its error.
 func (o *socketOptions) serve(ctx context.Context, node *kith.Node, log *slog.Logger) (running context.Context, wait func() error) {
 	if *o == (socketOptions{}) {
 		return ctx, func() error { return nil }

@@ -17,13 +17,15 @@ import (
 const (
 	// tieBreakerTag is "true" on tie-breakers, so that they do not hand leadership to each other.
 	tieBreakerTag = "tie-breaker"
-	// tieBreakerPoll is the time between two looks at the status.
+	// tieBreakerPoll is the time between two checks of the status.
 	tieBreakerPoll = time.Second
 
-	// A tie-breaker hands leadership on once it has had a successor for a whole pause. Each attempt
-	// doubles the pause, because leadership may return for a good reason, such as slow disks.
+	// A tie-breaker transfers leadership once a successor has been available for a whole pause.
+	// Each attempt doubles the pause, because leadership may return for a good reason, such as slow
+	// disks.
 	minTransferPause, maxTransferPause = 2 * time.Second, 10 * time.Minute
-	// transferMemory is how long other nodes must lead until the pause is the shortest again.
+	// transferMemory is how long other nodes must lead before the pause is reset to
+	// minTransferPause.
 	transferMemory = 30 * time.Minute
 	// transferTimeout limits one attempt, during which writes wait.
 	transferTimeout = 2 * time.Second
@@ -90,8 +92,8 @@ func transferLeadership(ctx context.Context, node *kith.Node, to string) {
 	}
 }
 
-// successor returns a voter that can replace the leader whose status is s, and false if there is none.
-// The name is "" if all can: then consensus chooses the best.
+// successor returns a voter that can replace the leader whose status is s, and false if there is
+// none. The name is "" if every voter qualifies: then consensus chooses the best voter.
 //
 // A voter that is busy, or reaches fewer voters than this one, would hand leadership back.
 func successor(s kith.Status, members []membership.Member) (name string, ok bool) {

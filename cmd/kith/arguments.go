@@ -76,8 +76,8 @@ func programFollows(words []string) bool {
 	return len(words) == 2 && (words[0] == "lock" || words[0] == "run" || words[0] == "serve")
 }
 
-// flagsFirst lets the flags of subcommands stand before their names: cobra must know which flags take a value to
-// find the name. A flag must be of the same kind in all commands.
+// flagsFirst lets the flags of subcommands come before the subcommand's name: cobra must know which
+// flags take a value to find the name. A flag must be of the same kind in all commands.
 func flagsFirst(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		sub.Flags().VisitAll(func(f *pflag.Flag) {

@@ -97,7 +97,7 @@ func (a *app) copyBackup(ctx context.Context, c *client.Client, w io.Writer) err
 	return c.Backup(ctx, io.MultiWriter(w, progress))
 }
 
-// pipeBackup writes a backup to a named pipe, such as that of a process substitution.
+// pipeBackup writes a backup to a named pipe, for example from a process substitution.
 func (a *app) pipeBackup(ctx context.Context, c *client.Client, path string) error {
 	pipe, err := interruptible(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY, 0) })
 	if err != nil {
@@ -110,7 +110,7 @@ func (a *app) pipeBackup(ctx context.Context, c *client.Client, path string) err
 func checkBackupSpace(ctx context.Context, c *client.Client, path string) error {
 	status, err := c.Status(ctx)
 	if err != nil || status.Consensus == nil {
-		return nil // the backup may still work, or has the better error
+		return nil // the backup may still work, or will fail with a better error
 	}
 	return autobackup.CheckSpace(filepath.Dir(path), status.Dir, status.Consensus.ConsensusStatus)
 }
@@ -174,7 +174,7 @@ func fileSize(r io.Reader) int64 {
 }
 
 // interruptible returns the results of fn, which may block on a pipe or a terminal. If ctx ends
-// first, it abandons fn: then the process ends, too.
+// first, it abandons fn, because the process is about to exit.
 func interruptible[T any](ctx context.Context, fn func() (T, error)) (T, error) {
 	var result, none T
 	done := make(chan error, 1)

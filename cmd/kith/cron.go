@@ -34,8 +34,9 @@ func crontabFlag(f *pflag.FlagSet, path *string) {
 	})
 }
 
-// followCrontab schedules the calls of a crontab, if there is one. When ctx ends, those that this
-// node runs have its drain timeout to finish. stop cancels them and waits for their end.
+// followCrontab schedules the calls of a crontab, if there is one. When ctx ends, the calls that
+// this node is running get the node's drain timeout to finish. stop cancels them and waits for
+// their end.
 func followCrontab(ctx context.Context, node *kith.Node, path string, log *slog.Logger) (stop func(), err error) {
 	if path == "" {
 		return func() {}, nil
@@ -104,7 +105,7 @@ func (a *app) listJobs(ctx context.Context, c *client.Client, _ []string) error 
 				a.note("kith: the key %s is not the status of a job: %v", e.Key, err)
 				continue
 			}
-			job.Name = cmp.Or(job.Name, strings.TrimPrefix(e.Key, cron.Prefix)) // omitted at the quota
+			job.Name = cmp.Or(job.Name, strings.TrimPrefix(e.Key, cron.Prefix)) // the record omits the name when the quota is reached
 			jobs = append(jobs, job)
 			last := cmp.Or(job.Last, new(cron.Run))
 			took := "-"

@@ -2,7 +2,8 @@ package main
 
 import "github.com/spf13/cobra"
 
-// crontabTopic is what an operator of agents needs from the documentation of package cron.
+// crontabTopic returns the help topic on crontabs. It has the parts of package cron's documentation
+// that operators of agents need.
 func crontabTopic() *cobra.Command {
 	return &cobra.Command{Use: "crontab", Short: "the file of scheduled calls", Long: `An agent with --crontab FILE makes the calls in that file. Give the same file to several
 agents: each call is made once, and runs on any node that serves the function.

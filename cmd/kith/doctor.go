@@ -100,7 +100,7 @@ func checkupOf(d client.Diagnosis) kithtype.Checkup {
 	return kithtype.Checkup{}
 }
 
-// examineFiles examines the files of a node on this machine, or those that the user has named.
+// examineFiles examines the files of a node on this machine, or the files that the user has named.
 func (a *app) examineFiles(c kithtype.Checkup, peersPath, keyFile string) []kithtype.Finding {
 	path := peersPath
 	if path == "" && filepath.IsAbs(c.Status.PeersPath) { // else it depends on the node's working directory
@@ -129,7 +129,7 @@ func isThisMachine(api string) bool {
 	return u.Hostname() == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// printFindings prints the problems first, then warnings and notices, then what is well.
+// printFindings prints the problems first, then warnings and notices, then the checks that passed.
 func (a *app) printFindings(findings []client.Finding) {
 	styles := map[string]style{client.LevelProblem: bad, client.LevelWarning: doubt, client.LevelOK: good}
 	order := []string{client.LevelProblem, client.LevelWarning, client.LevelNotice, client.LevelOK}

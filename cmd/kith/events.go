@@ -102,7 +102,8 @@ func eventLine(e kithtype.TimelineEvent, now time.Time) string {
 	return line
 }
 
-// parseMoment reads a time in the past: the last time of day in the form 15:04 or 15:04:05, or as the API reads it.
+// parseMoment parses a time in the past. 15:04 and 15:04:05 mean the most recent occurrence of that
+// time of day. It also accepts the formats of the API.
 func parseMoment(text string, now time.Time) (time.Time, error) {
 	for _, layout := range []string{"15:04", time.TimeOnly} {
 		clock, err := time.ParseInLocation(layout, text, now.Location())

@@ -60,7 +60,7 @@ var exitCodes = []struct {
 	{exitInterrupted, "interrupted", "SIGINT, SIGTERM or SIGHUP arrived first."},
 }
 
-// exitError is an error with an exit code. Without err there is nothing to add to what was printed.
+// exitError is an error with an exit code. If err is nil, kith prints no further message.
 type exitError struct {
 	code int
 	err  error
@@ -75,8 +75,8 @@ func (e *exitError) Error() string {
 
 func (e *exitError) Unwrap() error { return e.err }
 
-// wrongUsage is the error of a wrong command line. The code alone does not show that: it may be that of a
-// command that kith has run.
+// wrongUsage is the error of a wrong command line. The exit code alone does not identify this case,
+// because it may come from a command that kith has run.
 type wrongUsage struct{ error }
 
 func (e wrongUsage) Unwrap() error { return e.error }
@@ -86,7 +86,8 @@ func usageError(err error) error { return &exitError{exitUsage, wrongUsage{err}}
 // errInterrupted is the error of a command that a signal has ended.
 var errInterrupted = &exitError{exitInterrupted, errors.New("interrupted")}
 
-// codeOf returns the exit code for an error that has none. What became of a change is more important than why.
+// codeOf returns the exit code for an error that has none. The outcome of a change takes precedence
+// over the cause of the error.
 func codeOf(err error) int {
 	_, conflict := errors.AsType[*kv.ConflictError](err)
 	_, bound := errors.AsType[*kv.BoundError](err)

@@ -14,7 +14,8 @@ import (
 )
 
 // fenceVariable has the fences of the kith commands that run this one, one on each line, the
-// outermost first. $KITH_TOKEN cannot serve: a nested command replaces it, but not the name.
+// outermost first. $KITH_TOKEN is not enough: a nested command replaces the token, but may leave
+// the outer command's name in the environment.
 const fenceVariable = "KITH_FENCE"
 
 // fenceHelp describes fenceFlags in the help of the commands that have them.

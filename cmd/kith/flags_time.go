@@ -18,8 +18,8 @@ const timeUnits = "; in milliseconds, or with a unit: ms, s, m, h, d"
 
 // bareRule says how a flag treats a positive number without a unit.
 type bareRule struct {
-	least    time.Duration // less is refused, because it would fail
-	usual    time.Duration // less gets a warning
+	least    time.Duration // smaller values are refused, because they would fail
+	usual    time.Duration // smaller values get a warning
 	destroys bool          // a mistake deletes data, so only a number that is clearly in milliseconds passes
 }
 

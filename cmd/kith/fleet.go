@@ -22,8 +22,9 @@ const (
 	rankOther
 )
 
-// fold returns the rows of a table of nodes, and the nodes that it leaves out. A long table has the
-// voters first, then the problems and this agent, and the others only if all is set.
+// fold returns the rows of a table of nodes, and the nodes that it leaves out. A long table lists
+// the voters first, then nodes with problems and this agent. It lists the other nodes only if all
+// is set.
 func fold[T any](nodes []T, all bool, rank func(T) int) (rows, rest []T) {
 	if len(nodes) <= maxRows {
 		return nodes, nil

@@ -7,8 +7,8 @@ import (
 	"github.com/kith-go/kith/internal/supervise"
 )
 
-// runHolder runs this command line in a holder, with this process as its watchdog, and returns
-// what to end with. done is false if this process is the holder, or has no need for one.
+// runHolder runs this command line in a holder process, with this process as its watchdog, and
+// returns the error to exit with. done is false if this process is the holder, or needs no holder.
 func (a *app) runHolder() (done bool, err error) {
 	inTest := a.stdin != os.Stdin
 	if a.holder != nil || inTest || !supervise.HasWatchdog {
@@ -36,10 +36,10 @@ func closeSession(session supervise.Session) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	c.EndSession(ctx, session.ID) // after an error, it expires
+	c.EndSession(ctx, session.ID) // if this fails, the session expires
 }
 
-// supervisor returns a supervisor, still without jobs, for what the session holds until held ends.
+// supervisor returns a supervisor without jobs, for a slot that the session holds until held ends.
 func (a *app) supervisor(s *session, held context.Context) *supervise.Supervisor {
 	return &supervise.Supervisor{
 		Stdin:  a.stdin,

@@ -29,7 +29,7 @@ type groupMember struct {
 }
 
 // keep joins the group and calls serve with the member, again and again until serve returns true or
-// ctx ends. It reports the first of several errors in a row.
+// ctx ends. Of several consecutive errors, it reports only the first.
 func (m *groupMember) keep(ctx context.Context, serve func(context.Context, *session, client.Member) (over bool, err error)) error {
 	r := newRetrier(maxRejoinDelay)
 	for {

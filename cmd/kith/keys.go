@@ -203,7 +203,7 @@ many. They cannot be restored, so it needs --yes.
 		Example: `  kith clear --yes
   kith clear --prefix tmp/ --yes`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 { // as an argument, an empty variable of a script would mean all keys
+			if len(args) > 0 { // if PREFIX were an argument, an empty shell variable would select all keys
 				return fmt.Errorf("give the prefix as a flag: --prefix %q", args[0])
 			}
 			return nil
@@ -214,7 +214,7 @@ many. They cannot be restored, so it needs --yes.
 	f.BoolVar(&yes, "yes", false, "confirm")
 	fence.add(f)
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
-		if f.Changed("prefix") && prefix == "" { // an empty variable of a script
+		if f.Changed("prefix") && prefix == "" { // probably an empty shell variable
 			return usageError(errors.New("the prefix is empty: to delete all keys, leave out --prefix"))
 		}
 		if !yes {

@@ -130,7 +130,7 @@ func (p *page) text(line string) {
 	p.WriteString(escapeRoff(line) + "\n")
 }
 
-// prose adds the paragraphs of a help text. Those with an indented line keep their layout.
+// prose adds the paragraphs of a help text. Paragraphs with an indented line keep their layout.
 func (p *page) prose(text string) {
 	for paragraph := range strings.SplitSeq(strings.Trim(text, "\n"), "\n\n") {
 		verbatim := strings.Contains("\n"+paragraph, "\n ") || strings.Contains("\n"+paragraph, "\n\t")

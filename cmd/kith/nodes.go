@@ -114,8 +114,8 @@ func tagList(tags map[string]string) string {
 	return strings.Join(pairs, ",")
 }
 
-// nodeNote returns the last column. Voters are marked only in a table that has others to tell them
-// from, or zones.
+// nodeNote returns the last column. Voters are marked only if the table also has non-voters, or has
+// zones.
 func nodeNote(n client.NodeInfo, hasFile, markVoter bool) string {
 	var notes []string
 	if n.Voter && markVoter {
@@ -176,8 +176,8 @@ func timeOfDay(t time.Time) string {
 	return t.Local().Format(time.TimeOnly)
 }
 
-// shownChanges returns the changes of event, but not that an observer was forgotten: that follows
-// each departure at once.
+// shownChanges returns the changes of event, except that an observer was forgotten, because that
+// change immediately follows each departure.
 func shownChanges(event client.NodesEvent) []client.NodeChange {
 	return slices.DeleteFunc(slices.Clone(event.Changes), func(c client.NodeChange) bool {
 		return c.Observer && c.Kind == membership.Forgotten.String()

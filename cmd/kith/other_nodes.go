@@ -12,8 +12,8 @@ import (
 	"github.com/kith-go/kith/internal/storage/statedir"
 )
 
-// This file finds the nodes of services and of other users. Commands say how to reach them, but never
-// choose one: it may be of another cluster, and its user decides what it answers.
+// This file finds the nodes of services and of other users. Commands say how to reach them, but
+// never choose such a node: it may belong to another cluster, and its user controls its answers.
 
 // serviceParents returns patterns for the places where services keep their state by default.
 func serviceParents() []string {

@@ -15,8 +15,8 @@ import (
 	"github.com/kith-go/kith/internal/phrase"
 )
 
-// output is standard output. It remembers the first write that failed, so that no command
-// succeeds whose output is lost.
+// output is standard output. It remembers the first write that failed, so that a command fails if
+// its output is lost.
 type output struct {
 	w   io.Writer
 	err error
@@ -49,7 +49,7 @@ func clean(text string) string {
 	}, text)
 }
 
-// print prints v with --json, and calls text without.
+// print prints v as JSON if --json is set, and otherwise calls text.
 func (a *app) print(v any, text func()) error {
 	if a.asJSON {
 		return a.printJSON(v, "  ")
@@ -67,7 +67,8 @@ func (a *app) printChecked(v any, ok bool, code int, text func()) error {
 	return err
 }
 
-// printLine prints v as one line with --json, and the line that text returns without.
+// printLine prints v as one line of JSON if --json is set, and otherwise the line that text
+// returns.
 func (a *app) printLine(v any, text func() string) error {
 	if a.asJSON {
 		return a.printJSON(v, "")
@@ -218,8 +219,8 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%dd", d/(24*time.Hour))
 }
 
-// childOutput returns what children write to: a file is their own, so that a process that keeps it
-// open delays nothing.
+// childOutput returns the writer for the output of child processes. If standard output is a file,
+// children write to it directly, so a process that keeps it open does not delay kith.
 func (a *app) childOutput() io.Writer {
 	if out, ok := a.stdout.(*output); ok {
 		return out.w

@@ -36,7 +36,7 @@ func (s clusterSize) String() string {
 		s.Peers, either(s.Peers == 1, "peer", "peers"), s.Voters, either(s.Voters == 1, "a voter", "voters"))
 }
 
-// agentTimeout is how long commands look for an agent that they can do without.
+// agentTimeout is how long commands look for an agent when the agent is optional.
 const agentTimeout = 2 * time.Second
 
 // localAgent is the agent that a command about the peers file asks, nil if none answers.
@@ -53,7 +53,7 @@ type localAgent struct {
 func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) {
 	address, err := a.agentAddressFor(path)
 	if errors.Is(err, errSeveralNodes) && (path != "" || !slices.ContainsFunc(a.ownNodes(), ownNode.runs)) {
-		return nil, nil // none of them uses the file, or runs
+		return nil, nil // no running node uses the file
 	}
 	if err != nil {
 		return nil, err
@@ -116,22 +116,23 @@ func sameFile(path, used string) bool {
 	return abs == used
 }
 
-// meansCluster reports whether a command without --file edits the list of the agent's cluster, and
-// no file. path is the peers file that a node here would use, "" if there is none.
+// meansCluster reports whether a command without --file edits the list of the agent's cluster,
+// rather than a file. path is the peers file that a node here would use, "" if there is none.
 func (a *app) meansCluster(agent *localAgent, path string) bool {
 	switch {
 	case agent == nil || agent.status.PeersLoaded.IsZero(): // zero: standalone
 		return false
 	case a.api != "" || a.node != "":
-		return !agent.uses(path) || safefile.ReadOnly(path) // as a mounted ConfigMap is
+		return !agent.uses(path) || safefile.ReadOnly(path) // a mounted ConfigMap is read-only
 	case agent.uses(path):
 		return false
 	}
 	return path == "" && (a.namesAgent() || agent.status.PeersPath == "")
 }
 
-// whoApplies says when an edit of a file takes effect that no agent has confirmed. Nodes without an
-// API are found only in the default directories, so it does not say that there are none.
+// whoApplies returns a note on when a file edit takes effect, for an edit that no agent has
+// confirmed. The note never claims that no node is running, because nodes without an API are found
+// only in the default directories.
 func (a *app) whoApplies(path string) string {
 	var names []string
 	for _, node := range a.runningNodes() {
@@ -168,8 +169,8 @@ func (l *localAgent) try(ctx context.Context, edit func(*peers.Peers) error) (be
 	return list.List, after, nil
 }
 
-// withoutLeaving returns list without the peers that most lists and the file omit. To write those
-// would cancel their removal.
+// withoutLeaving returns list without the peers that most lists and the file omit. Writing those
+// peers to the file would cancel their removal.
 func (l *localAgent) withoutLeaving(list, file *peers.Peers) *peers.Peers {
 	list = list.Clone()
 	for _, f := range slices.Concat(l.status.Findings, l.status.Notices) {
@@ -199,7 +200,7 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 		set = append(set, c.New)
 	}
 	for i, p := range set {
-		replaced := p.Name // or a removed peer, so that both changes are one edit of the list
+		replaced := p.Name // or the name of a removed peer, so that one edit does both
 		if i < len(d.Added) && i < len(d.Removed) {
 			replaced = d.Removed[i].Name
 		}
@@ -229,7 +230,7 @@ func (l *localAgent) remove(ctx context.Context, removed []*peers.Peer) (list cl
 	}
 
 	step := len(names)
-	if strings.HasPrefix(l.status.Version, "0.12.") { // it takes one name, and moves no work
+	if strings.HasPrefix(l.status.Version, "0.12.") { // release 0.12 takes one name, and moves no work
 		step = 1
 	}
 	for batch := range slices.Chunk(names, step) {
@@ -242,7 +243,7 @@ func (l *localAgent) remove(ctx context.Context, removed []*peers.Peer) (list cl
 	return list, err
 }
 
-// editCluster changes the list of the agent's cluster, and no file.
+// editCluster changes the list of the agent's cluster, without editing a file.
 func (a *app) editCluster(ctx context.Context, agent *localAgent, edit func(*peers.Peers) error) error {
 	before, err := agent.client.AgreedPeers(ctx)
 	if err != nil {

@@ -84,7 +84,8 @@ Without NEW-NAME the new machine gets the name and the precedence ID of the form
 	}, false, replacePeer)
 }
 
-// addsPeer completes a command whose last argument names a new peer. edit gets the first one, too.
+// addsPeer completes a command whose last argument names a new peer. edit also gets the first
+// argument.
 func (a *app) addsPeer(cmd *cobra.Command, create bool, edit func(list *peers.Peers, first string, p *peers.Peer, force bool) error) *cobra.Command {
 	var ef editFlags
 	var peer peers.Peer
@@ -118,7 +119,7 @@ func replacePeer(list *peers.Peers, former string, p *peers.Peer, force bool) er
 	if p.PID == 0 && p.Name == former {
 		p.PID = old.PID
 	}
-	setPID(list, p) // while former is listed: a new name with the PID of former would mean that former was renamed
+	setPID(list, p) // before former is removed: a new name with its PID would count as a rename
 	if err := list.Remove(former); err != nil {
 		return err
 	}

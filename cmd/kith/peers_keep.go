@@ -55,8 +55,9 @@ func keepPeers(list *peers.Peers, names []string) error {
 	return nil
 }
 
-// awaitMembers waits, for half a minute at most, until the cluster has no members but those of list.
-// It does not wait if the agent itself was removed, because that one may never learn the result.
+// awaitMembers waits, for half a minute at most, until the cluster has only the members in list. It
+// does not wait if the agent itself was removed, because a removed agent may never learn the
+// result.
 func awaitMembers(ctx context.Context, c *client.Client, list *peers.Peers) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

@@ -89,7 +89,7 @@ func (p *pinger) run(ctx context.Context, rounds int, interval time.Duration) er
 	for round := 1; ctx.Err() == nil; round++ {
 		results := p.round(ctx, round)
 		if ctx.Err() != nil {
-			break // its errors are not those of the peers
+			break // the errors of this round do not come from the peers
 		}
 		for i, r := range results {
 			if permanent(r.err) {

@@ -17,14 +17,14 @@ import (
 	"github.com/kith-go/kith/internal/storage/safefile"
 )
 
-// newCluster are the flags of the commands that begin a new cluster with existing state, and
-// prepare the other nodes for it.
+// newCluster holds the flags of the commands that start a new cluster from existing state, or
+// prepare the other nodes for that cluster.
 type newCluster struct {
 	*app
 	dir, name string
 	yes       bool
 	replace   bool
-	stdinUsed bool // for the backup, so an answer must come from the terminal
+	stdinUsed bool // the backup came from standard input, so answers must come from the terminal
 }
 
 func (a *app) restoreCommand() *cobra.Command {
@@ -234,8 +234,8 @@ func (n *newCluster) start(d *recovery.Directory) error {
 }
 
 // belowOtherUser searches from dir upwards for a directory whose parent belongs to another user,
-// not counting root. It returns that directory and the user, or "" if there is none. systemd corrects the
-// owners in a state directory only if the directory itself has the wrong one.
+// not counting root. It returns that directory and the user, or "" if there is none. systemd
+// corrects the owners in a state directory only if the directory itself has the wrong owner.
 func belowOtherUser(dir string) (top string, uid int) {
 	top, _ = filepath.Abs(dir) // the command has just used that path
 	for ; top != filepath.Dir(top); top = filepath.Dir(top) {

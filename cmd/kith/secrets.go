@@ -74,8 +74,8 @@ func (a *app) checkInputs(root *cobra.Command, args []string) error {
 	return nil
 }
 
-// withoutCredentials returns the value of a flag without the parts in which a secret is in its place:
-// the user, password and query of a URL.
+// withoutCredentials returns the value of a flag without the parts where a secret is expected: the
+// user, password and query of a URL.
 func withoutCredentials(flag flagValue) string {
 	u, err := url.Parse(strings.TrimSpace(flag.value))
 	if err != nil || u.Scheme == "" || !slices.Contains(urlFlags, flag.name) {
@@ -86,8 +86,8 @@ func withoutCredentials(flag flagValue) string {
 	return u.String()
 }
 
-// suspectArguments adds all of args to the inputs if err shows that one is in the wrong place.
-// Otherwise arguments are the names of keys and locks, which may well be random.
+// suspectArguments adds all of args to the inputs if err shows that an argument is in the wrong
+// place. Otherwise arguments are the names of keys and locks, which may well be random.
 func (a *app) suspectArguments(err error, args []string) {
 	_, usage := errors.AsType[wrongUsage](err)
 	_, path := errors.AsType[*fs.PathError](err)

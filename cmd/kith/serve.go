@@ -85,8 +85,8 @@ $KITH_CALLER. In a scheduled call, $KITH_FIRE_TIME is the fire time.`,
 	return cmd
 }
 
-// graceFlag adds --grace, which sets a drain timeout. There, 0 is the default, and a negative value
-// is no time.
+// graceFlag adds --grace, which sets a drain timeout. In a drain timeout, 0 means the default, and
+// a negative value means no time to drain.
 func graceFlag(f *pflag.FlagSet, timeout *time.Duration, work string) {
 	usage := fmt.Sprintf("`time` that %s in progress have to finish after a signal (default %v)", work, kith.DefaultDrainTimeout)
 	timeFunc(f, usualRule, "grace", usage, func(grace time.Duration) { *timeout = cmp.Or(grace, -1) })

@@ -88,7 +88,8 @@ When an instance dies, its series "up" disappears instead of becoming 0. So aler
 	return cmd
 }
 
-// serviceArgs adds to count that the first argument, if there is one, is the name of a service.
+// serviceArgs checks the arguments with count, and also checks that the first argument, if any, is
+// a valid service name.
 func serviceArgs(count cobra.PositionalArgs) cobra.PositionalArgs {
 	return cobra.MatchAll(count, func(_ *cobra.Command, args []string) error {
 		if len(args) == 0 {

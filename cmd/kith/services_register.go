@@ -26,7 +26,7 @@ const (
 	defaultServiceDelay = time.Second
 	// defaultServiceDrain is the time between SIGTERM and SIGKILL.
 	defaultServiceDrain = 10 * time.Second
-	// checkEnd is the same for a health check that takes too long.
+	// checkEnd is the time between SIGTERM and SIGKILL for a health check that takes too long.
 	checkEnd = 500 * time.Millisecond
 )
 
@@ -35,7 +35,7 @@ type servicesRegister struct {
 	*app
 	name         string
 	config       service.Config
-	argv         []string // empty: the server is started otherwise
+	argv         []string // empty if kith does not start the server
 	check        string
 	delay, drain time.Duration
 
@@ -102,7 +102,7 @@ no standard input, and end if kith is killed.`,
 	return cmd
 }
 
-// checkFlags returns what is wrong with the command line. given reports whether it has a flag.
+// checkFlags returns an error if the command line is invalid. given reports whether a flag was set.
 func (r *servicesRegister) checkFlags(given func(flag string) bool) error {
 	switch {
 	case r.config.Interval == 0 || r.config.Timeout == 0 || r.config.TTL == 0 || r.drain == 0:
@@ -135,7 +135,7 @@ func (r *servicesRegister) run(ctx context.Context) error {
 	}
 	defer c.Close()
 
-	// The commands hold nothing, so no session limits their time.
+	// The commands hold no lock or other slot, so no session limits their time.
 	unlimited := supervise.Session{Left: func() time.Duration { return 24 * time.Hour }}
 	r.env = append(agent.env(), "KITH_SERVICE="+r.name, "KITH_ADDRESS="+r.config.Address)
 	r.pool = supervise.NewPool(r.holder, unlimited, r.note)
@@ -201,7 +201,7 @@ func (r *servicesRegister) keepWithCommand(ctx context.Context, c *client.Client
 	return exitLike(state)
 }
 
-// exitLike returns the error with which kith ends as a process has.
+// exitLike returns the error that makes kith exit with the same status as the given process.
 func exitLike(state *os.ProcessState) error {
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return &exitError{code: 128 + int(status.Signal())}

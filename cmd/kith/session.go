@@ -18,7 +18,7 @@ import (
 const (
 	// closeTimeout is how long closing a session may take.
 	closeTimeout = 5 * time.Second
-	// graceShare is the part of a session's TTL that is reserved for ending jobs.
+	// A session reserves 1/graceShare of its TTL for ending jobs.
 	graceShare = 4
 )
 

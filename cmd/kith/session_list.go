@@ -62,7 +62,7 @@ func (a *app) printSessions(list []client.SessionInfo) {
 	a.printTable(t)
 }
 
-// endSessions ends those of the sessions that no agent keeps.
+// endSessions ends the listed sessions, except for sessions that an agent renews.
 func (a *app) endSessions(ctx context.Context, c *client.Client, list []client.SessionInfo) error {
 	list = slices.DeleteFunc(list, func(s client.SessionInfo) bool { return s.Node != "" })
 	for i, s := range list {

@@ -14,7 +14,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// checkWorkersCount refuses a file for another number of shards than the running workers use.
+// checkWorkersCount refuses a file whose shard count differs from the count of the running workers.
 func checkWorkersCount(ctx context.Context, c *client.Client, f journal.File) error {
 	if set, err := c.ShardSet(ctx, f.Set); err == nil && set.Count != f.Count {
 		return fmt.Errorf("the file is for %d shards, and the workers use %d", f.Count, set.Count)
@@ -47,7 +47,7 @@ func checkImport(ctx context.Context, c *client.Client, f journal.File, force bo
 		return ctx.Err()
 	}
 
-	// A caller that may not read the former copies cannot tell whether they make room.
+	// If the caller may not read the former copies, skip the check: their space may be enough.
 	borrowed, err := journal.BorrowedBytes(ctx, journalStore(c, f.Set))
 	if free = max(free+borrowed, 0); err == nil && need > free {
 		return fmt.Errorf("%w: the import needs %d bytes, and the limit state_bytes leaves %d", kv.ErrQuota, need, free)

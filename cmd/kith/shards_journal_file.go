@@ -43,8 +43,8 @@ func (a *app) readJournalFile(path string) (f journal.File, text []byte, err err
 	return f, text, err
 }
 
-// readLargeJSON is textfile.Read that needs little memory to refuse input that is too large, or
-// whose first bufferSize bytes are not JSON.
+// readLargeJSON is like textfile.Read, but needs little memory to refuse input that is too large,
+// or whose first bufferSize bytes are not JSON.
 func readLargeJSON(r io.Reader, bufferSize, limit int) ([]byte, error) {
 	size := fileSize(r)
 	if size > int64(limit) {
@@ -76,7 +76,7 @@ func readThroughFile(r io.Reader, limit int) ([]byte, error) {
 	if err != nil {
 		return textfile.Read(r, limit)
 	}
-	if os.Remove(file.Name()) != nil { // Windows removes no open file
+	if os.Remove(file.Name()) != nil { // Windows cannot remove an open file
 		defer os.Remove(file.Name())
 	}
 	defer file.Close()

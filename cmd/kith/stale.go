@@ -5,8 +5,8 @@ import (
 	"github.com/kith-go/kith/internal/phrase"
 )
 
-// notingOutages returns a client whose watches and waits outlast a time without a current agent. It
-// prints a note when that begins and ends.
+// notingOutages returns a client whose watches and waits survive periods without a current agent.
+// It prints a note when such an outage begins and ends.
 func (a *app) notingOutages(c *client.Client) *client.Client {
 	return c.OnStale(func(err error) {
 		if err != nil {

@@ -38,7 +38,7 @@ ssh -L PORT:127.0.0.1:PORT HOST`,
 			return err
 		}
 		defer c.Close()
-		if _, err := c.Status(cmd.Context()); err != nil { // it must run, and accept the token
+		if _, err := c.Status(cmd.Context()); err != nil { // the agent must be running, and accept the token
 			return err
 		}
 		page, err := pageAddress(address)
@@ -61,7 +61,7 @@ func pageAddress(agent agentAddress) (string, error) {
 	if !strings.Contains(base, "://") {
 		base = either(agent.caFile != "", "https://", "http://") + base
 	}
-	base = strings.NewReplacer("//0.0.0.0:", "//localhost:", "//[::]:", "//localhost:").Replace(base) // it listens on all addresses
+	base = strings.NewReplacer("//0.0.0.0:", "//localhost:", "//[::]:", "//localhost:").Replace(base) // the agent listens on all addresses
 	if !isThisMachine(base) {
 		return "", fmt.Errorf("%s is not a loopback address, and the status page is only for browsers on the machine of the agent: see kith ui --help", base)
 	}

@@ -17,8 +17,8 @@ type build struct {
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 
-	// Revision and Time are those of the commit, if the build knows it. Modified means that the
-	// source differed from it.
+	// Revision and Time describe the commit, if the build has recorded it. Modified means that the
+	// source differed from that commit.
 	Revision string `json:"revision,omitempty"`
 	Time     string `json:"time,omitempty"`
 	Modified bool   `json:"modified,omitempty"`

@@ -69,7 +69,7 @@ and misses nothing. If there is none, it says so on standard error, and waits.`,
 // watchPrefix prints every change until ctx is done. If the connection is lost and the agent still
 // answers, it continues after the last revision.
 func (a *app) watchPrefix(ctx context.Context, c *client.Client, prefix string, after kv.Revision) error {
-	var ended error // of the stream before
+	var ended error // why the previous stream ended
 	for {
 		began := time.Now()
 		last, err := a.printChanges(ctx, c, prefix, after)
