@@ -8,7 +8,7 @@
 //	certmagic.Default.Storage = storage
 //
 // Set Email and Agreed of certmagic.DefaultACME first. Serve the HTTPChallengeHandler on every
-// replica, because any replica may get the challenge for another one's order.
+// replica, because any replica may get the challenge for another replica's order.
 //
 // The secret is 32 random bytes, the same on all replicas. Keep it outside the cluster and its
 // backups. It encrypts the values under "certmagic/", but not their names, which contain domains

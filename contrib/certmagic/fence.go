@@ -21,17 +21,20 @@ import (
 var ErrLockLost = errors.New("kith: lock lost")
 
 const (
-	// orderLockPrefix and a domain name the lock with which certmagic orders a certificate.
+	// orderLockPrefix, followed by a domain, is the name of the lock under which certmagic orders a
+	// certificate.
 	orderLockPrefix = "issue_cert_"
 
-	// maxGuards limits the conditions of a write. The oldest locks suffice: the others belong to
-	// the same session or to a later one, and cannot be lost before them without notice.
+	// maxGuards limits the conditions of a write. The oldest locks suffice: newer locks belong to
+	// the same session or a later session, so they cannot be lost unnoticed before the oldest
+	// locks.
 	maxGuards = 16
 )
 
-// guards reports whether a write to a file needs the lock with this name, if this replica has locked
-// it. certmagic does not say so. Only the lock of an order can last for long, so only its loss must
-// not stop the work on other files.
+// guards reports whether a write to a file depends on the lock with this name, if this replica has
+// locked it. certmagic does not say which lock protects which file. An order's lock can be held for
+// a long time, so it guards only the files of its domain, and its loss does not stop work on other
+// files. Every other lock guards all files.
 func guards(lockName, file string) bool {
 	domain, isOrder := strings.CutPrefix(lockName, orderLockPrefix)
 	if !isOrder {
@@ -48,7 +51,7 @@ func guards(lockName, file string) bool {
 			return true
 		}
 	}
-	stem, isJSON := strings.CutSuffix(path.Base(file), ".json") // as the token of a challenge is
+	stem, isJSON := strings.CutSuffix(path.Base(file), ".json") // a challenge token is in DOMAIN.json
 	return isJSON && slices.Contains(names, stem)
 }
 
@@ -56,11 +59,11 @@ func guards(lockName, file string) bool {
 type guard struct {
 	name string
 	held *lock.Held
-	rank uint64 // its token, or 0 if it has ended
+	rank uint64 // the lock's token, or 0 if the lock has ended
 }
 
-// guardsOf returns the locks of this replica that guard a file: those that have ended, and then the
-// oldest.
+// guardsOf returns the locks of this replica that guard a file: first the locks that have ended,
+// and then the oldest.
 func (s *Storage) guardsOf(file string) []guard {
 	var all []guard
 	s.mu.Lock()
@@ -96,7 +99,7 @@ func (s *Storage) commit(ctx context.Context, name string, ops ...kv.Op) error {
 			return err
 		}
 
-		// If the lock was unlocked meanwhile, it was that of another goroutine.
+		// If the lock was unlocked meanwhile, it belonged to another goroutine, so try again.
 		failed := all[result.Failed.Index]
 		if _, held := s.find(failed.name); held == failed.held {
 			return fmt.Errorf("%w: %q, token %d", ErrLockLost, s.prefix+failed.name, held.Token())

@@ -11,7 +11,8 @@ import (
 )
 
 // hold is one goroutine's use of a lock, from the beginning of Lock until Unlock. Writes do not say
-// which goroutine makes them, so the others of this process wait even if the lock is lost meanwhile.
+// which goroutine makes them, so the other goroutines of this process wait for Unlock even if the
+// lock is lost meanwhile.
 type hold struct {
 	ended chan struct{}
 	held  *lock.Held // nil until it is acquired; guarded by Storage.mu
@@ -134,8 +135,8 @@ func (s *Storage) finish(name string, h *hold, held *lock.Held, err error) error
 
 // keep gives a hold its lock, and reports false if the hold has ended.
 func (s *Storage) keep(name string, h *hold, held *lock.Held) bool {
-	// certmagic can keep a lock for days, between failed orders. One that is revoked passes on at
-	// once, which is safe because writes are fenced. Release ends with the node at the latest.
+	// certmagic can keep a lock for days, between failed orders. Release a revoked lock at once,
+	// which is safe because writes are fenced. Release ends with the node at the latest.
 	context.AfterFunc(held.Context(), func() { _ = held.Release(context.Background()) })
 
 	s.mu.Lock()

@@ -12,7 +12,8 @@ import (
 const (
 	// confirmTimeout is how long a read waits for a majority before it uses the node's copy.
 	confirmTimeout = time.Second
-	// confirmPause is how long later reads then do not wait: one handshake makes several.
+	// confirmPause is how long reads skip that wait after a timeout, because one TLS handshake
+	// makes several reads.
 	confirmPause = 2 * time.Second
 	// missingTimeout is how long a read waits for a file that the node's copy lacks.
 	missingTimeout = 5 * time.Second
@@ -42,8 +43,8 @@ func (r *reader) snapshot(ctx context.Context) (keys *kv.Snapshot, confirmed boo
 	return keys, false, err
 }
 
-// get returns a key. Until it has found a first one, it waits for a missing key as long as ctx
-// lasts: the cluster may still be forming, and the program has no certificate to serve.
+// get returns a key. Until get has found any key, it waits for a missing key as long as ctx lasts:
+// the cluster may still be forming, and the program has no certificate to serve.
 func (r *reader) get(ctx context.Context, key string) (kv.Entry, error) {
 	if keys, confirmed, err := r.snapshot(ctx); err == nil {
 		if entry, err := keys.Get(key); err == nil {

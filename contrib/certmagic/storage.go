@@ -103,9 +103,10 @@ func (s *Storage) Store(ctx context.Context, name string, content []byte) error 
 	return pathError("store", name, err)
 }
 
-// Delete deletes a file, or a directory with all its files, in one change. It is no error if there
-// is none. It fails as Store does, except for the token of a challenge: after an error, certmagic
-// would leave the challenge's listener open. A token that stays is replaced by the next order.
+// Delete deletes a file, or a directory with all its files, in one change. It is not an error if
+// the name does not exist. It fails as Store does, except for the token of a challenge: after an
+// error, certmagic would leave the challenge's listener open. A token that stays is replaced by the
+// next order.
 func (s *Storage) Delete(ctx context.Context, name string) error {
 	err := s.commit(ctx, name, kv.OpDelete(s.key(name)), kv.OpDeletePrefix(s.directory(name)))
 	if path.Base(path.Dir(name)) == "challenge_tokens" {
@@ -142,8 +143,8 @@ func (s *Storage) Exists(ctx context.Context, name string) bool {
 	return err == nil && len(page.Entries) > 0
 }
 
-// List returns the sorted paths of the files and directories in a directory, and with recursive also
-// of those below. If the name does not exist, the error matches [fs.ErrNotExist].
+// List returns the sorted paths of the files and directories in a directory, and, if recursive is
+// set, in its subdirectories. If the name does not exist, the error matches [fs.ErrNotExist].
 func (s *Storage) List(ctx context.Context, name string, recursive bool) ([]string, error) {
 	snapshot, err := s.node.KV().Snapshot(ctx)
 	if err != nil {
@@ -220,7 +221,7 @@ func (s *Storage) newest(snapshot *kv.Snapshot, prefix string) (time.Time, error
 	return slices.MaxFunc(times, time.Time.Compare), nil
 }
 
-// clean returns a path without needless slashes and dots. That of the root is empty.
+// clean returns a path without needless slashes and dots. The root's path is empty.
 func clean(name string) string { return path.Clean("/" + name)[1:] }
 
 // key returns the key of a file.

@@ -17,7 +17,7 @@ type choice struct {
 }
 
 // next returns the choice after a current view. An outage of the cluster ends the sessions of all
-// instances, so a view without any may only mean that none has registered again yet.
+// instances, so an empty view may only mean that no instance has registered again yet.
 func (c choice) next(view service.View, now time.Time) choice {
 	if len(view.Instances) > 0 {
 		return choice{addresses: view.Addresses()}

@@ -18,15 +18,16 @@ const Scheme = "kith"
 // retryPause is the time after which a watch that has failed begins again.
 const retryPause = time.Second
 
-// firstViewTimeout is how long a connection waits for current addresses before it uses old ones.
+// firstViewTimeout is how long a connection waits for current addresses before it uses old
+// addresses.
 const firstViewTimeout = time.Second
 
 // NewResolver returns a resolver for grpc.WithResolvers, which any number of connections may share.
 // The registry belongs to a node or a client, and must not be nil.
 //
 // The target "kith:///NAME" stands for the instances of a service that have not withdrawn, and
-// "kith:///NAME?zone=a&version=2" for those with all these labels. The calls of a connection with
-// a malformed target fail, and the error says why.
+// "kith:///NAME?zone=a&version=2" for the instances with all these labels. The calls of a
+// connection with a malformed target fail, and the error says why.
 //
 // If all these instances fail their checks, the connection uses [service.View.Fallback], unless the
 // target has the parameter "kith.fallback=false".
@@ -174,7 +175,7 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 }
 
 // resume gives a connection without a current view the addresses in the copy of the node or agent,
-// or else those that its target had last.
+// or else the last known addresses of its target.
 func (w *watcher) resume(ctx context.Context) (c choice) {
 	ctx, cancel := context.WithTimeout(ctx, firstViewTimeout)
 	defer cancel()

@@ -47,9 +47,9 @@ func parseTarget(target resolver.Target) (selector, error) {
 	return selector{target.Endpoint(), labels, fallback}, nil
 }
 
-// filter returns the view without the instances that serve and lack a label. They are among the
-// withdrawn ones instead, so that a connection stops using them at once. If no instance is left,
-// those of the fallback with the labels take their place.
+// filter returns the view with only the instances that have all labels. It lists the other serving
+// instances as withdrawn, so that a connection stops using them at once. If no instance is left and
+// s.fallback is set, it uses the fallback instances that have the labels.
 func (s selector) filter(view service.View) service.View {
 	filtered := service.View{Withdrawn: slices.Clone(view.Withdrawn)}
 	for _, instance := range view.Instances {

@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	// shardPrefix and the name of a set are the subject of its calls.
+	// shardPrefix, followed by the name of a set, is the subject of calls to that set.
 	shardPrefix = "kith/shards/"
 	// systemName is rpc.system.name, and the name of spans whose method is unknown.
 	systemName = "kith"

@@ -5,8 +5,8 @@ import "sync"
 // maxSubjects is the size of a boundedSet.
 const maxSubjects = 256
 
-// boundedSet has the first subjects that it was given. The zero value is empty. It is safe for
-// concurrent use.
+// boundedSet holds the first maxSubjects subjects that are added to it. The zero value is empty. It
+// is safe for concurrent use.
 type boundedSet struct {
 	mu       sync.Mutex // guards subjects
 	subjects map[string]bool

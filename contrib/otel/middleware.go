@@ -24,7 +24,7 @@ const reservedPrefix = "kith."
 type middleware struct {
 	tracer     trace.Tracer
 	propagator propagation.TextMapPropagator // nil: the global one
-	unanswered boundedSet                    // the subjects after which spans of such calls are named
+	unanswered boundedSet                    // subjects that may name the spans of unanswered calls
 }
 
 // currentPropagator returns the propagator for one request. The global one can change.
@@ -94,7 +94,7 @@ func isUnanswered(err error) bool {
 func inject(ctx context.Context, propagator propagation.TextMapPropagator, header transport.Header) transport.Header {
 	out := make(transport.Header, len(header)+1)
 	maps.Copy(out, header)
-	delete(out, transport.Tracestate) // it belongs to the traceparent that is replaced
+	delete(out, transport.Tracestate) // the old tracestate belongs to the replaced traceparent
 
 	propagator.Inject(ctx, propagation.MapCarrier(out))
 	return out

@@ -20,7 +20,7 @@
 //   - error.type: the code from transport.Coded, or one of error, panic, timeout, no_handler,
 //     no_owner, no_peer, unreachable, peer_restarted, overloaded, too_large and closed.
 //   - kith.outcome: after an error, "done", "not done" or "unknown".
-//   - kith.canceled: true after a cancellation, which is no error.
+//   - kith.canceled: true after a cancellation, which is not an error.
 //
 // If the handler or the peer does not exist, the method is "_OTHER", the span is named "kith", and
 // rpc.method_original has the subject. The same applies to other calls that fail without an answer

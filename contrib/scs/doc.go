@@ -37,8 +37,8 @@
 //
 // A replica that lacks the encryption key of a session treats the session as absent, and logs a
 // warning. Its user is signed out, and can sign in again. The session stays stored until it expires
-// or you delete it, even after a sign-out on that replica. Until then Iterate fails, and the session
-// returns if its encryption key does.
+// or you delete it, even after a sign-out on that replica. Until then Iterate fails, and the
+// session becomes valid again if its encryption key is restored.
 //
 // # Sign-out
 //
@@ -57,8 +57,8 @@
 //
 // # Concurrent requests
 //
-// scs saves the whole session as a request has loaded it, and with IdleTimeout it saves even one
-// that the request has only read. Two limits follow:
+// scs saves the whole session as a request has loaded it, and with IdleTimeout it saves even a
+// session that the request has only read. Two limits follow:
 //
 //   - A slow request can undo another request's change, as with any store of scs.
 //   - A slow request that overlaps RenewToken sends the old token to the browser again. That token

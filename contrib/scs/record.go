@@ -10,7 +10,8 @@ import (
 type record struct {
 	// token is needed because scs iterates by token. It also binds the value to its key.
 	token string
-	// expiry is a time of day. The key's TTL only frees the memory: it stands still in an outage.
+	// expiry is a wall-clock time. The key's TTL serves only to free memory, because TTLs do not
+	// count down during an outage.
 	expiry time.Time
 	data   []byte
 }

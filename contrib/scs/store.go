@@ -26,9 +26,9 @@ const (
 	DefaultTimeout = 5 * time.Second
 )
 
-// A token has a key in one of these directories. A tombstone counts by its existence, so it works
-// with any keyring. The names are equally long: then a tombstone is smaller than the session that it
-// replaces, and a full quota cannot refuse a sign-out.
+// A token has a key in one of these directories. Only the existence of a tombstone matters, so it
+// works with any keyring. The names are equally long: then a tombstone is smaller than the session
+// that it replaces, and a full quota cannot refuse a sign-out.
 const (
 	sessionDirectory   = "session/"
 	tombstoneDirectory = "deleted/"
@@ -215,8 +215,9 @@ func (s *Store) DeleteCtx(ctx context.Context, token string) error {
 }
 
 // AllCtx returns the data of all sessions that FindCtx would find, by token, as they were at one
-// moment. It decrypts every session. If the keyring lacks the encryption key of one, it fails with
-// kv.ErrUnknownEncryptionKey, so that a sign-out everywhere misses no session in silence.
+// moment. It decrypts every session. If the keyring lacks the encryption key of any session, it
+// fails with kv.ErrUnknownEncryptionKey, so that signing a user out everywhere cannot silently miss
+// a session.
 func (s *Store) AllCtx(ctx context.Context) (map[string][]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()

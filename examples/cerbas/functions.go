@@ -32,7 +32,7 @@ func register(node *kith.Node, stop func()) error {
 	)
 }
 
-// arguments are those of a request, by name.
+// arguments holds the arguments of a request, by name.
 type arguments map[string]json.RawMessage
 
 // argument decodes a required argument.

@@ -13,8 +13,9 @@ func presencePrefix(room string) string { return "chat/present/" + url.PathEscap
 
 // enter marks a user as present, in a key that any node can read. Call leave also after an error.
 //
-// The key is ephemeral, so a crash leaves nothing behind. It belongs to the same session as the shard.
-// If that is lost, the user's event stream ends with it. The page connects again, and the key returns.
+// The key is ephemeral, so a crash leaves nothing behind. It belongs to the same session as the
+// shard. If the session is lost, the user's event stream ends with it. The page connects again, and
+// the key returns.
 func (rs *rooms) enter(room, user string) (leave func(), _ error) {
 	key := presencePrefix(room) + rand.Text()
 	_, err := rs.node.KV().Set(rs.owned, key, []byte(user), kv.Ephemeral(), kv.IfHeld(rs.shard))

@@ -46,7 +46,7 @@ func removeBravo(ctx context.Context, c *cluster) (string, error) {
 	if err := c.writePeers(); err != nil {
 		return "", err
 	}
-	if _, err := c.running["alpha"].api.RemovePeer(ctx, "bravo"); err != nil { // the files alone take 90 s
+	if _, err := c.running["alpha"].api.RemovePeer(ctx, "bravo"); err != nil { // editing only the files would take 90 s
 		return "", err
 	}
 	defer c.running["bravo"].kill()

@@ -124,9 +124,9 @@ func addFunctions(ctx context.Context, node *kith.Node) error {
 	return err
 }
 
-// lead runs on one replica at a time, until ctx ends. Then it writes once more: a program that was
-// stopped between checking its context and the write does that unintentionally. kv.IfHeld makes
-// it harmless.
+// lead runs on one replica at a time, until ctx ends. Then it writes once more on purpose, as a
+// program would that was paused between checking its context and writing. kv.IfHeld makes that
+// write harmless.
 func lead(ctx context.Context, node *kith.Node) error {
 	write := func() error {
 		_, err := node.KV().Set(context.Background(), leaderKey, []byte(node.Name()), kv.IfHeld(group.MemberOf(ctx)))

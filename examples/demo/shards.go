@@ -81,8 +81,8 @@ func showShards(ctx context.Context, c *cluster) (string, error) {
 	return describeShares(set), err
 }
 
-// settleShards waits until no shard has a reason to move. One whose owners were killed three times
-// is suspected of having killed them, and can move until it has run for a while.
+// settleShards waits until no shard has a reason to move. A shard whose owners were killed three
+// times is suspected of having killed them, and can move until it has run for a while.
 func settleShards(ctx context.Context, c *cluster) (string, error) {
 	mayMove := func(s client.ShardInfo) bool { return s.Suspect || s.Quarantine != "" || s.Owner != s.Planned }
 

@@ -15,7 +15,7 @@ import (
 // update is a rolling update, which replaces each replica by one with a new name.
 type update struct {
 	began time.Time
-	old   map[string]*replica // those that ran when it began
+	old   map[string]*replica // the replicas that ran when the update began
 }
 
 func beginUpdate(_ context.Context, c *cluster) (string, error) {

@@ -29,7 +29,7 @@ func run(_ context.Context, r *replica.Replica) error {
 	r.Lead(db, 1, master)
 	r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
 		printing, cancel := context.WithCancel(ctx)
-		go func() { <-stop; cancel() }() // with Go, the replica would also print its own departure
+		go func() { <-stop; cancel() }() // with Replica.Go, the replica would also print its own departure
 		return printMembers(printing, db)
 	})
 	return r.Wait()

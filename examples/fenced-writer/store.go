@@ -25,8 +25,8 @@ const tokenHeader = "Fencing-Token"
 type store struct {
 	path string
 
-	// mu makes checking a token and writing atomic. Otherwise a write could overwrite that of a
-	// later holder.
+	// mu makes checking a token and writing atomic. Otherwise a write could overwrite a later
+	// holder's write.
 	mu    sync.Mutex
 	fence *lock.Fence
 	saved record

@@ -48,7 +48,8 @@ func main() {
 	}
 }
 
-// countReplicas runs on one observer at a time. If that one is killed, the next takes over.
+// countReplicas runs on one observer at a time. If that observer is killed, the next one takes
+// over.
 func countReplicas(ctx context.Context, service *group.Group) error {
 	for view, err := range service.Watch(ctx) {
 		if err != nil {

@@ -87,9 +87,9 @@ func (s shop) putOrder(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// deliverAll delivers the waiting jobs, and then each new one. After an error, Replica.Lead lets the
-// next leader begin with the jobs that are left. So a job that keeps failing holds up the others,
-// and "kith status" shows its error.
+// deliverAll delivers the waiting jobs, and then each new job. After an error, Replica.Lead lets
+// the next leader begin with the jobs that are left. So a job that keeps failing holds up the
+// others, and "kith status" shows its error.
 func (s shop) deliverAll(ctx context.Context) error {
 	leading := kv.IfHeld(group.MemberOf(ctx))
 	for job, err := range s.jobs.Watch(ctx, 0) {

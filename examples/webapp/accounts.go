@@ -20,8 +20,8 @@ type account struct {
 	PasswordHash []byte
 }
 
-// credentials returns the fields of a form. The limit, the account and the session must all get the
-// same spelling of a name.
+// credentials returns the fields of a form. The rate limit, the account and the session must all
+// get the same spelling of a name.
 func credentials(r *http.Request) (name string, password []byte) {
 	return strings.ToLower(strings.TrimSpace(r.PostFormValue("name"))), []byte(r.PostFormValue("password"))
 }
@@ -113,7 +113,8 @@ func (a *app) passwordMatches(ctx context.Context, name string, password []byte)
 	return bcrypt.CompareHashAndPassword(stored.Value.PasswordHash, password) == nil, nil
 }
 
-// beginSession stores a session. Visitors have none, so they cannot fill the cluster with them.
+// beginSession stores a session. Visitors who have not signed in get no session, so they cannot
+// fill the cluster with sessions.
 func (a *app) beginSession(w http.ResponseWriter, r *http.Request, name string) {
 	// Someone else may know the browser's token, and its other tabs may show another user.
 	if err := a.endSession(r); err != nil {
@@ -124,7 +125,7 @@ func (a *app) beginSession(w http.ResponseWriter, r *http.Request, name string) 
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// endSession ends the request's session and its user's streams. The pages connect again, and those
+// endSession ends the request's session and its user's streams. The pages connect again, and pages
 // that still have a session miss nothing.
 func (a *app) endSession(r *http.Request) error {
 	name := a.user(r)
@@ -156,7 +157,8 @@ func (a *app) signOutEverywhere(w http.ResponseWriter, r *http.Request) {
 		return a.sessions.Destroy(other)
 	})
 
-	// Iterate fails while any session has a former key. This session must end nevertheless.
+	// Iterate fails while any session is encrypted with a former key. This session must end
+	// nevertheless.
 	if err := errors.Join(err, a.endSession(r)); err != nil {
 		a.unavailable(w, r, err)
 		return

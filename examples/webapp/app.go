@@ -28,8 +28,8 @@ var indexHTML string
 
 var index = template.Must(template.New("index").Parse(indexHTML))
 
-// timeout ends a call of the cluster, which would otherwise wait for a majority. The session store
-// and the limiters have their own.
+// timeout limits calls to the cluster, which would otherwise wait until there is a majority. The
+// session store and the limiters have their own timeouts.
 const timeout = 5 * time.Second
 
 // app is the web application on one replica.

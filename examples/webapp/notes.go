@@ -24,7 +24,7 @@ const (
 )
 
 type note struct {
-	Number int    `json:"number"` // lets a page ignore an event that its state has already
+	Number int    `json:"number"` // lets a page ignore an event that it has already applied
 	Text   string `json:"text"`
 	ID     string `json:"id,omitempty"` // from the page, which may send a note again
 }
@@ -107,7 +107,8 @@ func (a *app) deleteNote(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// formText returns a field as text that an event can have, and reports whether its length is valid.
+// formText returns a form field as text that is safe in an event, and reports whether its length is
+// valid.
 func formText(r *http.Request, field string) (text string, valid bool) {
 	text = strings.ToValidUTF8(strings.TrimSpace(r.PostFormValue(field)), "\uFFFD")
 	text = strings.ReplaceAll(text, "\x00", "\uFFFD")
@@ -141,7 +142,8 @@ func (a *app) changeNotes(ctx context.Context, user string, edit func([]note) (*
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	// A user's requests take turns, or each success would make all others try again.
+	// A user's requests take turns. Otherwise each successful write would force all concurrent
+	// requests to retry.
 	turn := a.noteTurns[sha256.Sum256([]byte(user))[0]]
 	select {
 	case turn <- struct{}{}:
