@@ -13,12 +13,12 @@ import (
 
 const (
 	// handlerPatience is how long a call waits for a node that handles the function, for example
-	// while one restarts.
+	// while that node restarts.
 	handlerPatience = 30 * time.Second
 	// maxRepeats limits how often one leader repeats an at-least-once call, so that a call that
 	// kills its process every time does not block the job for ever.
 	maxRepeats = 10
-	// maxResult and maxError are the bytes of a reply and of an error in the status.
+	// maxResult and maxError limit the length of a reply and of an error in the status, in bytes.
 	maxResult, maxError = 200, 4 << 10
 )
 
@@ -29,7 +29,8 @@ type callEnd struct {
 	canceled bool
 	// sent is set if the function may have run for this fire time.
 	sent bool
-	// remote is set if it has run on another node, where it continues after a cancellation.
+	// remote is set if the function has run on another node, where it continues after a
+	// cancellation.
 	remote bool
 }
 
@@ -70,8 +71,8 @@ func beginning(text string, size int) string {
 	return strings.ToValidUTF8(text[:min(len(text), size)], "")
 }
 
-// attempts calls the function until it has run. If no attempt has a result, it returns the last one
-// that may have run.
+// attempts calls the function until it has run. If no attempt has a result, it returns the last
+// attempt that may have run the function.
 func (l *leader) attempts(fireTime time.Time, repeated bool) (reply transport.Message, err error) {
 	// After an interruption, the node that has failed may be the only one with the function.
 	longPatience := max(handlerPatience, l.catchUp)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// pollInterval is the time between two looks at a crontab while there are no notifications.
+	// pollInterval is the time between two checks of a crontab while there are no notifications.
 	pollInterval = time.Second
 
 	// settleTime is how long a crontab that is written in place must stay the same. It is long,
@@ -44,8 +44,8 @@ const (
 // not affect calls in progress. They apply at once if a rename replaces the file, and otherwise
 // when it has stayed the same for two seconds.
 //
-// If an invalid line has no "name", its previous job is the most similar one that the file has
-// lost.
+// If an invalid line has no "name", its previous job is the most similar job that the edit has
+// removed from the file.
 func AddFile(ctx context.Context, node Node, path string, options ...Option) (*Schedule, error) {
 	text, err := readText(path)
 	if err != nil {
@@ -71,15 +71,15 @@ type crontab struct {
 	options []Option
 	log     *slog.Logger
 
-	lines   []line            // that were applied last
-	faults  []string          // of the text that was read last
+	lines   []line            // the lines that were last applied
+	faults  []string          // the errors in the text that was last read
 	entries map[string]*entry // by the job's name
 }
 
 // entry is a job while it is scheduled, and until its last call has ended.
 type entry struct {
 	job  *job
-	text string // of its line, which may have become invalid
+	text string // the text of the job's line, which may have become invalid
 
 	removed bool
 	remove  context.CancelFunc
@@ -172,7 +172,7 @@ func (c *crontab) report(lines []line, kept map[int]string) (invalid int) {
 	return invalid
 }
 
-// replaceJobs schedules the jobs of lines and those that are kept, and returns their number.
+// replaceJobs schedules the jobs of lines and the jobs in kept, and returns their number.
 func (c *crontab) replaceJobs(lines []line, kept map[int]string) int {
 	wanted := make(map[string]line)
 	for _, l := range lines {
@@ -207,7 +207,7 @@ func isClosed(c chan struct{}) bool {
 	}
 }
 
-// startJob schedules a job, when the former one of that name has ended.
+// startJob schedules a job as soon as the former job of that name has ended.
 func (c *crontab) startJob(j *job, former *entry) *entry {
 	scheduling, remove := context.WithCancel(c.scheduling)
 	e := &entry{job: j, remove: remove, ended: make(chan struct{})}

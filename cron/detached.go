@@ -60,7 +60,7 @@ func (l *leader) awaitDetached(ctx context.Context, fireTime time.Time) (detach.
 }
 
 // recoverReply returns the result of a call whose connection has broken with the error lost. If
-// there is none, it returns the arguments.
+// there is no result, it returns reply and lost unchanged.
 func (l *leader) recoverReply(ctx context.Context, fireTime time.Time, reply transport.Message, lost error) (transport.Message, error) {
 	state, err := l.awaitDetached(ctx, fireTime)
 	switch {

@@ -7,11 +7,11 @@ import (
 )
 
 // keptJobs returns the names of the scheduled jobs whose lines an edit has made invalid, by the
-// number of the invalid line. before are the lines before the edit.
+// number of the invalid line. The argument before holds the lines before the edit.
 //
-// Lines have no identity, so this is a judgment. An invalid line stands for the most similar job
-// that has vanished, unless it names another function, or a valid new line is more similar to
-// that job. Otherwise a job would run beside its own new version.
+// Lines have no identity, so this is a heuristic. An invalid line stands for the most similar job
+// that has vanished, unless it names another function, or a valid new line is more similar to that
+// job. Otherwise a job would run beside its own new version.
 func keptJobs(before, after []line, entries map[string]*entry) map[int]string {
 	vanished := maps.Clone(entries)
 	maps.DeleteFunc(vanished, func(_ string, e *entry) bool { return e.removed })

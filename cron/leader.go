@@ -30,7 +30,7 @@ type leader struct {
 	*job
 	owner *Schedule
 	store store
-	lease *time.Timer // of a stand-in; it ends the term
+	lease *time.Timer // set only for a stand-in; ends the term when it fires
 
 	// term is the context of writes, and ends before another node can lead. calls is its child.
 	term, calls context.Context
@@ -39,7 +39,7 @@ type leader struct {
 	close       func()
 
 	record   record
-	since    time.Time   // when it took over, by the job's clock
+	since    time.Time   // when this leader took over, by the job's clock
 	active   []time.Time // fire times of the calls in progress
 	finished chan callEnd
 	previous *Run // record.Last before the last claim
@@ -73,7 +73,7 @@ func (s *Schedule) newLeader(held context.Context, j *job) *leader {
 	return l
 }
 
-// lead makes the calls until scheduling or the term ends, and waits for the last ones. A stand-in
+// lead makes the calls until scheduling or the term ends, and waits for the last calls. A stand-in
 // returns as soon as it has no call in progress.
 func (l *leader) lead(scheduling context.Context) error {
 	leading, stop := context.WithCancel(scheduling)
@@ -105,8 +105,8 @@ func (l *leader) lead(scheduling context.Context) error {
 	return err
 }
 
-// awaitCalls waits for the calls in progress. While the schedule drains, it leaves detached ones to
-// the next leader.
+// awaitCalls waits for the calls in progress. While the schedule drains, it leaves detached calls
+// to the next leader.
 func (l *leader) awaitCalls() {
 	var detached time.Time // from then on the calls continue without this leader
 	for len(l.active) > 0 {
@@ -167,7 +167,7 @@ func (l *leader) takeOver(ctx context.Context) error {
 
 	l.record, l.since = found, l.clock()
 	r := &l.record
-	changed := r.Schedule != l.schedule || r.Next.IsZero() // or the job was removed for a while
+	changed := r.Schedule != l.schedule || r.Next.IsZero() // Next is zero if the job was removed for a while
 	fromBackup := !r.Claimed.IsZero() && isRestored(r.Claimed, l.store.revision, revision)
 	restored := fromBackup && !l.atLeastOnce
 	if fromBackup || changed && !r.Claimed.IsZero() { // the record does not show which calls were due and made
@@ -175,7 +175,7 @@ func (l *leader) takeOver(ctx context.Context) error {
 		r.Deferred = time.Time{}
 	}
 	if changed && !r.Claimed.IsZero() && r.Claimed.Before(l.added) {
-		r.Claimed = l.added // it has missed no fire times before
+		r.Claimed = l.added // fire times before the job was added are not missed
 	}
 	if due, _ := l.due(l.since); restored && !due.IsZero() {
 		l.log.Warn("fire time not caught up: the call may have been made before the restore", "job", l.name, "time", due)
@@ -196,20 +196,20 @@ func (l *leader) takeOver(ctx context.Context) error {
 	return l.begin(repeats, true)
 }
 
-// isRestored reports whether a record is older than the cluster, which was restored or recovered.
-// Then it may lack fire times that the former cluster has dealt with.
+// isRestored reports whether a record was written before the cluster was restored or recovered.
+// Such a record may lack fire times that the former cluster has dealt with.
 //
 // Such a cluster continues its revisions with the time in microseconds, and no cluster makes a
-// million changes per second (S19). So the revision, read as a time, is never later than the last
-// restore by much. Millions of changes can make a record of the first seconds after a restore seem
+// million changes per second (S19). So the revision, read as a time, is never much later than the
+// last restore. Millions of changes can make a record of the first seconds after a restore seem
 // older; then a new leader does not catch up.
 func isRestored(claimed time.Time, written, current kv.Revision) bool {
 	const leastJump = 1_000_000
 	return current-written > leastJump && time.UnixMicro(int64(current)).After(claimed)
 }
 
-// inheritCalls deals with the calls that the last leader had in progress, and returns those to wait
-// for or to repeat.
+// inheritCalls deals with the calls that the last leader had in progress, and returns the calls to
+// wait for or to repeat.
 func (l *leader) inheritCalls(ctx context.Context) (runs []Run, err error) {
 	r := &l.record
 	if !l.atLeastOnce {
@@ -238,7 +238,7 @@ func (l *leader) inheritCalls(ctx context.Context) (runs []Run, err error) {
 	return runs, nil
 }
 
-// due returns the fire time to claim now, if there is one, and the next one.
+// due returns the fire time to claim now, if there is one, and the next fire time.
 func (l *leader) due(now time.Time) (due, next time.Time) {
 	if last := l.record.Claimed; last.IsZero() || last.Sub(now) > l.catchUp { // a new job, or clocks were corrected
 		l.record.Claimed, l.record.Deferred = now, time.Time{}
@@ -256,7 +256,7 @@ func (l *leader) fireDue() (pause time.Duration, err error) {
 	now := l.clock()
 	due, next := l.due(now)
 	busy := len(l.active) > 0 && !l.overlap
-	waits := busy && due.Before(l.since) // for a call that is repeated
+	waits := busy && due.Before(l.since) // wait for a repeated call instead of skipping
 
 	before := l.record
 	missed := l.noteMissed(due, now)
@@ -287,7 +287,7 @@ func (l *leader) fireDue() (pause time.Duration, err error) {
 }
 
 // reportPause reports a job that omits the fire times before next, because a clock that was ahead
-// has claimed them. Calling them could repeat a call.
+// has claimed them. Making those calls could run a fire time twice.
 func (l *leader) reportPause(next time.Time) {
 	now, was := l.clock(), l.paused
 	l.paused = l.record.Claimed.Sub(now) > maxSleep && l.times.next(now).Before(next)
@@ -366,7 +366,7 @@ func (l *leader) finish(end callEnd) {
 	latest := r.Last != nil && r.Last.FireTime.Equal(end.FireTime) // else a later one has begun
 
 	switch {
-	case end.canceled && l.atLeastOnce: // it stays in progress, so the next leader repeats it
+	case end.canceled && l.atLeastOnce: // the call stays in progress, so the next leader repeats it
 	case end.canceled && end.remote: // the next leader finds out whether it continues
 	case end.canceled && !end.sent && latest: // the next leader catches it up
 		r.Claimed, r.Last = end.FireTime.Add(-time.Nanosecond), l.previous
@@ -386,8 +386,8 @@ func (l *leader) logFailure(run Run) {
 	l.log.Warn("scheduled call failed", "job", l.name, "time", run.FireTime, "error", run.Error)
 }
 
-// saveResult saves the record, as soon as that succeeds. If the term ends first, the next leader
-// records that the outcome is unknown.
+// saveResult saves the record, and retries until that succeeds. If the term ends first, the next
+// leader records that the outcome is unknown.
 func (l *leader) saveResult() {
 	for l.term.Err() == nil {
 		err := l.save()
@@ -400,7 +400,7 @@ func (l *leader) saveResult() {
 }
 
 // save writes the record. It ends the term if another node may lead, or if the write may still take
-// effect and so replace a later one.
+// effect and so overwrite a later write.
 func (l *leader) save() error {
 	lifetime := max(keepStatus, l.catchUp)
 	if next := l.record.Next; !next.IsZero() {

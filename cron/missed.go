@@ -2,8 +2,8 @@ package cron
 
 import "time"
 
-// noteMissed adds to the record the fire times up to now that get no call, and reports whether there
-// are new ones. due is the fire time that is caught up, or zero.
+// noteMissed adds to the record the fire times up to now that get no call, and reports whether it
+// has added any. due is the fire time that is caught up, or zero.
 func (l *leader) noteMissed(due, now time.Time) bool {
 	r := &l.record
 	if r.MissedUntil.Sub(now) > maxSleep { // clocks were corrected

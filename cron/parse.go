@@ -156,7 +156,8 @@ func parseCrontab(text []byte, options []Option) (lines []line) {
 
 var (
 	variableLine = regexp.MustCompile(`^("[^"=]*"|'[^'=]*'|[\pL_][^\s\pZ=|]*)[\s\pZ]*=(.*)$`)
-	// callStart tells a job that begins with a time zone from a variable, also if it is mistyped.
+	// callStart distinguishes a job line that begins with a time zone from a variable, even if the
+	// job is mistyped.
 	callStart = regexp.MustCompile(`\|\s*\{|\s\{\s*"func"`)
 	comment   = regexp.MustCompile(`(^|\s)#.*`)
 )

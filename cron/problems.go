@@ -23,7 +23,7 @@ func (s *Schedule) Problems() []string {
 	return all
 }
 
-// problems are those of a schedule.
+// problems holds the current problems of a schedule.
 type problems struct {
 	mu     sync.Mutex // guards the fields below
 	ofFile []string

@@ -30,7 +30,7 @@ type recordExtra struct {
 	// Leased is set while a stand-in has calls in progress.
 	Leased bool `json:"leased,omitempty"`
 	// Deferred is the last fire time that has passed while a leader with Overlap drained. Each fire
-	// time after Claimed and up to this one still gets its call.
+	// time after Claimed and up to Deferred still gets its call.
 	Deferred time.Time `json:"deferred,omitzero"`
 }
 

@@ -56,7 +56,8 @@ func (l *leader) checkNoMembers(revision kv.Revision) error {
 }
 
 // confirmClaim checks that the last write of a stand-in counts. The leader of the group overwrites
-// the record without a look at its revision, so one that joined before the write may have missed it.
+// the record without checking its revision, so a member that joined before the write may have
+// missed the claim.
 func (l *leader) confirmClaim() error {
 	if !l.isStandIn() {
 		return nil

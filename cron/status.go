@@ -34,8 +34,8 @@ type Status struct {
 	Claimed time.Time `json:"claimed"`
 	// Skipped is the last fire time at which an earlier call was still in progress.
 	Skipped time.Time `json:"skipped,omitzero"`
-	// Missed is the first fire time that the latest outage has left without a call: it was too old for
-	// [CatchUp], or a later one was caught up.
+	// Missed is the first fire time that the latest outage has left without a call: it was too old
+	// for [CatchUp], or a later fire time was caught up.
 	Missed time.Time `json:"missed,omitzero"`
 	Last   *Run      `json:"last,omitempty"` // nil before the first call
 }
@@ -56,5 +56,6 @@ type Run struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Running reports whether the call is in progress. If the leader has failed, that is so until another one takes over.
+// Running reports whether the call is in progress. If the leader has failed, Running stays true
+// until another leader takes over.
 func (r *Run) Running() bool { return r != nil && r.Ended.IsZero() && r.Error == "" }

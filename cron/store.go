@@ -49,7 +49,7 @@ func (s *store) read(ctx context.Context) (record, kv.Revision, error) {
 }
 
 // write replaces the record. If a limit refuses it, write shortens it to a size that the limit
-// permits. If there is none, the error is errNoRoom.
+// permits. If no size is permitted, the error is errNoRoom.
 func (s *store) write(ctx context.Context, r record, lifetime time.Duration) error {
 	value := r.encode()
 	err := s.set(ctx, value, lifetime)
@@ -85,7 +85,7 @@ func (s *store) set(ctx context.Context, value []byte, lifetime time.Duration) e
 	return err
 }
 
-// remove deletes the record. It checks the condition even if there is none.
+// remove deletes the record. It checks the condition even if there is no record.
 func (s *store) remove(ctx context.Context) error {
 	s.writes <- struct{}{}
 	defer func() { <-s.writes }()

@@ -54,7 +54,7 @@ func parseTimes(schedule string) (times, error) {
 		if s.Location == time.Local { // no zone is named
 			s.Location = time.UTC
 		}
-		if len(fields) == 5 { // only a * at the start of a day field counts, not that of "1,*"
+		if len(fields) == 5 { // only a leading * makes a day field a wildcard, so "1,*" is not one
 			s.DowOrDom = !isWildcard(fields[2]) && !isWildcard(fields[4])
 			s.Dom, s.Dow = uint64(uint32(s.Dom)), uint64(uint32(s.Dow)) // without the parser's mark
 		}
@@ -90,8 +90,8 @@ func isRepeated(t time.Time) bool {
 	return t.Sub(start) < time.Duration(before-after)*time.Second
 }
 
-// due returns the latest fire time after last and not after now, zero if there is none within the window, and the first one
-// after now.
+// due returns two fire times. The first is the latest fire time after last and not after now, or
+// zero if there is none within the window. The second is the first fire time after now.
 func (s times) due(last, now time.Time, window time.Duration) (due, next time.Time) {
 	for next = s.next(later(last, now.Add(-window))); !next.IsZero() && !next.After(now); next = s.next(next) {
 		due = next

@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// bodyErrorKinds are the errors that errors.Is still finds after a hop. A frameBodyError has the index,
-// so add new ones at the end.
+// bodyErrorKinds are the errors that errors.Is still finds after a hop. A frameBodyError carries an
+// index into this list, so add new errors at the end.
 var bodyErrorKinds = []error{
 	os.ErrDeadlineExceeded,
 	io.ErrUnexpectedEOF,
@@ -30,7 +30,7 @@ var bodyErrorKinds = []error{
 // bodyFailure is the payload of a frameBodyError.
 type bodyFailure struct {
 	err      error
-	canceled bool // the server has ended the request's context for it
+	canceled bool // the server has canceled the request's context because of err
 }
 
 func (e *encoder) bodyFailure(f bodyFailure) {

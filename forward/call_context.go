@@ -10,9 +10,9 @@ import (
 )
 
 // callContext is the context of a request. It creates a standard context only when that is needed:
-// most short handlers never wait for theirs.
+// most short handlers never wait on their context.
 type callContext struct {
-	calls  context.Context // of the server; the parent
+	calls  context.Context // the server's context, which is the parent
 	client context.Context // only its end matters
 
 	once sync.Once
@@ -30,7 +30,7 @@ func (c *callContext) String() string              { return "forward.RequestCont
 
 func (c *callContext) Value(key any) any {
 	value := c.calls.Value(key)
-	if _, ok := value.(context.Context); ok { // package context looks for the nearest one of its own
+	if _, ok := value.(context.Context); ok { // package context is looking for the nearest cancelable parent
 		return c.standard().Value(key)
 	}
 	return value

@@ -17,8 +17,8 @@ type client struct {
 	r *http.Request
 }
 
-// hasLeft reports whether the client has hung up. The program may cancel a request too. If middleware
-// hides the connection, that looks the same, so the result is a guess.
+// hasLeft reports whether the client has hung up. The program may cancel a request too. If
+// middleware hides the connection, the two cases look the same, and the result is a guess.
 func (c client) hasLeft() bool {
 	if context.Cause(c.r.Context()) != context.Canceled {
 		return false
@@ -30,7 +30,7 @@ func (c client) hasLeft() bool {
 	}
 	if closed == nil {
 		server, _ := c.r.Context().Value(http.ServerContextKey).(*http.Server)
-		return server == nil || server.BaseContext == nil // which programs cancel when they stop
+		return server == nil || server.BaseContext == nil // programs cancel BaseContext when they stop
 	}
 
 	select {
@@ -121,7 +121,7 @@ func reaches[T any](w http.ResponseWriter) bool {
 	return false
 }
 
-// unwrap returns the writer inside that of a middleware, or nil.
+// unwrap returns the writer that a middleware's writer wraps, or nil.
 func unwrap(w http.ResponseWriter) http.ResponseWriter {
 	if outer, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
 		return outer.Unwrap()

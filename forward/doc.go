@@ -28,8 +28,9 @@
 // still answer with a compressed body, or flush an empty event stream. By default, that is a GET whose
 // reply has the type text/event-stream.
 //
-// If the reply has begun before a failure, it is broken off, so that no client takes a part for the whole.
-// That also works behind middleware that recovers panics, if its http.ResponseWriter has an Unwrap method.
+// If the reply has begun before a failure, it is broken off, so that no client mistakes a partial
+// reply for a complete one. That also works behind middleware that recovers panics, if its
+// http.ResponseWriter has an Unwrap method.
 //
 // If requests find no leader or owner that serves them for 30 s, or for twice the session's TTL if that is
 // longer, the node logs a warning each minute, and its status has the notice forward-unserved. That ends
@@ -37,14 +38,14 @@
 //
 // # What a handler sees
 //
-// The method, URL, protocol, host, headers, trailers and client address are those of the original
-// request. Its TLS state, path values and the values of its context are absent, also if
-// it runs directly. So routing and authentication belong inside. The context has the values of the one
+// The method, URL, protocol, host, headers, trailers and client address are the same as in the
+// original request. Its TLS state, path values and the values of its context are absent, also if it
+// runs directly. So routing and authentication belong inside. The context has the values of the one
 // that was passed to [Handler.Serve]. It ends when the client hangs up or the duty is lost.
 //
-// If outer middleware has read a form from the body, the handler gets its values. It does not get the files of a
-// multipart form, or one with more than 4 MiB of values: then a read of the body fails, and says why.
-// If that middleware sets another body, the handler gets it.
+// If outer middleware has read a form from the body, the handler gets its values. It does not get
+// the files of a multipart form, or a form with more than 4 MiB of values: then a read of the body
+// fails, and says why. If that middleware sets another body, the handler gets it.
 //
 // # Differences from a plain server
 //
@@ -60,7 +61,7 @@
 //   - http.Server.Shutdown waits for [Endless] requests other than WebSockets, so give it a time-out.
 //   - The server's time-outs also run while a request waits for the next leader or owner.
 //
-// A request that takes a hop has three more:
+// A request that takes a hop has three more caveats:
 //
 //   - If its context ends before the reply begins, outer middleware sees status 499 or 504 instead of
 //     the handler's reply. A cache must not store it. If the client leaves later, the reply is cut

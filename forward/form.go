@@ -17,13 +17,14 @@ import (
 // maxFormSize leaves room in a frameRequest for three copies of the values.
 const maxFormSize = 4 << 20
 
-// errFormLost is the error of a body whose content would otherwise be missing without a sign.
+// errFormLost is the read error of a body whose content would otherwise be missing silently.
 var errFormLost = errors.New("kith: read the body: middleware outside of forward.Handler has parsed the multipart form, " +
 	"whose files and large values are not forwarded; move that middleware into the handler that is passed to Serve")
 
-// withCarriedForm returns r, or a copy whose Form, PostForm and MultipartForm are what the handler gets
-// of a form that outer middleware has parsed. Files stay behind, also for a handler on this node:
-// otherwise a program would work only while its client happens to reach the leader.
+// withCarriedForm returns r, or a copy of r if outer middleware has parsed a form. The copy's Form,
+// PostForm and MultipartForm hold the parts of the form that the handler gets. Files are dropped,
+// even for a handler on this node: otherwise a program would work only while its client happens to
+// reach the leader.
 func withCarriedForm(r *http.Request) *http.Request {
 	if r.Form == nil && r.PostForm == nil && r.MultipartForm == nil {
 		return r
@@ -50,7 +51,7 @@ func withCarriedForm(r *http.Request) *http.Request {
 	return r
 }
 
-// bodyContent is what a body has after middleware has parsed a form.
+// bodyContent describes what is left in a body after middleware has parsed a form.
 type bodyContent int
 
 const (
@@ -102,8 +103,9 @@ func isEndOfBody(err error) bool {
 	return err == io.EOF || errors.Is(err, http.ErrBodyReadAfterClose) || err != nil && err.Error() == closedHTTP2
 }
 
-// withCurrentQuery returns r.Form with the parameters that middleware has set in the URL, or removed
-// from it. Those take precedence over the client's, since they may carry an identity.
+// withCurrentQuery returns r.Form with the parameters that middleware has set in the URL, or
+// removed from it. The middleware's changes take precedence over the client's values, since they
+// may carry an identity.
 func withCurrentQuery(r *http.Request) url.Values {
 	_, text, _ := strings.Cut(r.RequestURI, "?")
 	sent, _ := url.ParseQuery(text)

@@ -7,8 +7,9 @@ import (
 	"sync"
 )
 
-// frameKind is the first byte of a frame. The length of the payload follows, in four bytes, big-endian.
-// Later releases may add fields at the end of a payload. The entry is the node that has the client.
+// frameKind is the first byte of a frame. The length of the payload follows, in four bytes,
+// big-endian. Later releases may add fields at the end of a payload. The entry is the node that the
+// client is connected to.
 type frameKind byte
 
 const (
@@ -39,7 +40,7 @@ var errMalformed = errors.New("malformed frame")
 type frameReader struct {
 	r    io.Reader
 	head [frameHead]byte
-	left int // of the payload
+	left int // unread bytes of the payload
 }
 
 // next begins the next frame.
@@ -88,7 +89,7 @@ func unexpected(err error) error {
 	return err
 }
 
-// bufferPool has encoders with room for bufferSize bytes. An idle request holds none.
+// bufferPool has encoders with room for bufferSize bytes. An idle request holds no encoder.
 type bufferPool struct{ pool sync.Pool }
 
 func (p *bufferPool) get() *encoder {

@@ -11,16 +11,18 @@ type Option func(*Handler)
 // MaxWait sets how long a request waits for a node to admit it, before it gets status 503. It does not
 // limit the handler.
 //
-// The default is twice kith.DefaultSessionTTL, which outlasts a takeover. Only the default grows, by
-// the time for which the leader or owner answers that it drains. It does not grow beyond half of the
-// http.Server's WriteTimeout or, for a request with a body, its ReadTimeout.
+// The default is twice kith.DefaultSessionTTL, which outlasts a takeover. The default, but not a
+// value that you set, is extended for as long as the leader or owner answers that it is draining.
+// It is not extended beyond half of the http.Server's WriteTimeout or, for a request with a body,
+// its ReadTimeout.
 func MaxWait(d time.Duration) Option { return func(h *Handler) { h.maxWait, h.fixedWait = d, true } }
 
-// MaxForwarded limits the requests from other nodes that the Handler runs at a time: n that are
-// [Endless] or ask for an upgrade or an event stream, and n others. Further ones get status 503. The
-// default is 32,768.
+// MaxForwarded limits the requests from other nodes that the Handler runs at a time: n requests
+// that are [Endless] or ask for an upgrade or an event stream, and n other requests. Further
+// requests get status 503. The default is 32,768.
 //
-// Each buffers up to 32 KiB on both nodes. Fast transfers share another 64 MiB on each node.
+// Each request buffers up to 32 KiB on both nodes. Fast transfers share another 64 MiB on each
+// node.
 func MaxForwarded(n int) Option { return func(h *Handler) { h.maxForwarded = n } }
 
 // Endless says which requests do not end by themselves, such as WebSockets, subscriptions, long polls

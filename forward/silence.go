@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// This file keeps the silence of a handler from becoming a success.
+// This file keeps a handler that gives up without a reply from producing status 200.
 
 // maxEmptySize is more than a compressor writes for an empty body.
 const maxEmptySize = 128
@@ -66,7 +66,7 @@ func (w *writer) beginBody() error {
 		return err
 	}
 
-	if w.flushes { // without it, HTTP/1 may choose a reply without trailers
+	if w.flushes { // without the flush, HTTP/1 may choose a reply without trailers
 		w.flushes = false
 		_ = http.NewResponseController(w.ResponseWriter).Flush() // the next write reports a failure
 	}
@@ -79,7 +79,8 @@ func (w *writer) beginBody() error {
 	return err
 }
 
-// hasContent looks at the beginning of a compressed body. Of other encodings than gzip, it knows only the size.
+// hasContent reports whether the beginning of a compressed body holds any data. For encodings other
+// than gzip, it judges only by the size.
 func hasContent(start []byte) bool {
 	if len(start) >= maxEmptySize {
 		return true

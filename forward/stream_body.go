@@ -11,8 +11,8 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// lateReadTime is the time for reads that begin after the deadline. A server's own body still yields
-// what has arrived.
+// lateReadTime is the time for reads that begin after the deadline. It imitates package http, whose
+// bodies still return buffered data after the deadline.
 const lateReadTime = 250 * time.Millisecond
 
 // streamBody is the body of a request from another node. It fails as the server's own body would.
@@ -24,14 +24,14 @@ type streamBody struct {
 	http1   bool // a read that fails ends ctx, and Close does not end a read
 	expires bool // see setDeadline
 
-	waits bool // for a frameContinue
-	paced bool // before each frame
+	waits bool // the entry sends the body only after a frameContinue
+	paced bool // the entry needs a frameContinue before each frame
 	err   error
 
 	spent    atomic.Bool // err is io.EOF
 	closed   atomic.Bool
 	deadline atomic.Pointer[time.Time]  // nil once lateReadTime is granted
-	expiry   atomic.Pointer[time.Timer] // of a deadline that was set when the body was spent
+	expiry   atomic.Pointer[time.Timer] // fires at a deadline that was set after the body was spent
 }
 
 func (b *streamBody) Read(p []byte) (n int, _ error) {
@@ -69,8 +69,8 @@ func (b *streamBody) Close() error {
 	return nil
 }
 
-// setDeadline limits the reads. With HTTP/1, the end of the body cancels a deadline, and one that is
-// set afterwards ends the request's context.
+// setDeadline limits the reads. With HTTP/1, the end of the body cancels a deadline, and a deadline
+// that is set afterwards ends the request's context.
 func (b *streamBody) setDeadline(t time.Time) {
 	if !b.closed.Load() {
 		_ = b.stream.SetReadDeadline(t)

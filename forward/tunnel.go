@@ -29,8 +29,8 @@ var errDropped = errors.New("the handler has dropped the connection")
 // clientConn is the handler's end of a tunnel.
 type clientConn struct {
 	net.Conn
-	stream     *transport.Stream // the same
-	client     string            // its address
+	stream     *transport.Stream // the same connection, as a stream
+	client     string            // the client's address
 	unfinished atomic.Bool       // the last write has failed, or is in progress
 }
 
@@ -112,7 +112,7 @@ func (x *relay) tunnel() error {
 	return nil
 }
 
-// copy is io.Copy that has a large buffer only while the reads are large.
+// copy is like io.Copy, but holds a large buffer only while the reads are large.
 func (p *bufferPool) copy(to io.Writer, from io.Reader) error {
 	step := func(buffer []byte) (large bool, _ error) {
 		n, err := from.Read(buffer)

@@ -27,8 +27,9 @@ const (
 
 // upload copies the body of a request to its stream, also while the reply is written.
 //
-// A body that middleware has wrapped may use the reply's writer, as http.MaxBytesReader does. Its upload
-// is paced: it reads only while the handler does, and so not while that writes.
+// A body that middleware has wrapped may use the reply's writer, as http.MaxBytesReader does. Its
+// upload is paced: it reads only while the handler is reading, and so never while the handler
+// writes.
 type upload struct {
 	relay   *relay
 	request *http.Request
@@ -71,7 +72,7 @@ func (u *upload) answerTime() time.Duration {
 	return 0
 }
 
-// isServersOwn reports whether a body is known to be safe to read beside the reply.
+// isServersOwn reports whether a body is known to be safe to read while the reply is being written.
 func isServersOwn(body io.Reader) bool {
 	switch reflect.TypeOf(body).String() {
 	case "*http.body", "*http.expectContinueReader", "*http.http2requestBody", "*http2.requestBody":
@@ -141,15 +142,16 @@ func readSafely(body io.Reader, p []byte) (n int, err error) {
 	return body.Read(p)
 }
 
-// followsForm reports whether the client's own body was a carried form. Middleware has set the one that is copied.
+// followsForm reports whether the client's own body was a form that has already been forwarded. The
+// body that is being copied then comes from middleware.
 func (u *upload) followsForm() bool { return u.request.Form != nil }
 
 // beginReply keeps the upload going. With HTTP/1, package http would otherwise discard a part of it.
 func (u *upload) beginReply() {
 	arrived := u.complete.Load() || u.followsForm()
 	if x := u.relay; u.request.ProtoMajor == 1 && (u.timedOut.Load() || !arrived) {
-		_ = http.NewResponseController(x.w).EnableFullDuplex() // without it, the header has that effect
-		x.w.Header().Set("Connection", "close")                // an unread rest must not become the next request
+		_ = http.NewResponseController(x.w).EnableFullDuplex() // if this fails, the header below has the same effect
+		x.w.Header().Set("Connection", "close")                // unread body bytes must not be parsed as the next request
 	}
 }
 
@@ -165,13 +167,13 @@ func (u *upload) abandon() {
 	}
 
 	if u.request.ProtoMajor > 1 {
-		_ = u.request.Body.Close() // which also ends a read
+		_ = u.request.Body.Close() // Close also ends a read in progress
 	}
-	<-u.read // as a handler on this node would
+	<-u.read // wait for the read, as a handler on this node would
 }
 
-// stop waits for the copy, whose stream is closed. If its read cannot be interrupted, the server ends
-// that after the reply.
+// stop waits for the copy to end, after its stream was closed. If the copy's read cannot be
+// interrupted, the server ends that read after the reply.
 func (u *upload) stop() {
 	if u.done != nil && u.interrupt() {
 		<-u.done

@@ -13,8 +13,8 @@ import (
 // probeWait is how long a probe waits for the answer of a holder.
 const probeWait = 5 * time.Second
 
-// isVacant reports whether an attempt has failed because no node serves the duty. Of errNotServed, only
-// the text crosses a hop: it is the usual refusal without a code of its own.
+// isVacant reports whether an attempt has failed because no node serves the duty. errNotServed is
+// the usual refusal and has no code, so only its text crosses a hop.
 func isVacant(err error) bool {
 	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
 		return remote.Code != codeFull && remote.Code != codeDraining

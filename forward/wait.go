@@ -9,8 +9,8 @@ import (
 // wait is the time that a request has until a node admits it. See [MaxWait].
 type wait struct {
 	deadline time.Time
-	spare    time.Duration // by which the deadline can still grow
-	noted    time.Time     // of the last attempt
+	spare    time.Duration // how much the deadline can still grow
+	noted    time.Time     // time of the last attempt
 }
 
 func (h *Handler) newWait(r *http.Request) wait {
@@ -32,8 +32,8 @@ func (w *wait) note(holderDrains bool) {
 	w.noted = now
 }
 
-// serversLimit returns the time that the server gives r. A request that waited so long would run, and
-// lose its body or its reply.
+// serversLimit returns the time that the http.Server's timeouts allow for r. A request that waited
+// that long would still run, but lose its body or its reply.
 func serversLimit(r *http.Request) time.Duration {
 	limit := time.Duration(math.MaxInt64)
 	if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {

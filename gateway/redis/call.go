@@ -47,8 +47,8 @@ func (g *Gateway) serve(ctx context.Context, call, entry string) {
 	case !taken:
 		err = errors.New("the gateway that called the function has died; the function may have run")
 	case body == "":
-		// The client may have pushed its number twice, and the function runs. So this reply is sent later, to clients
-		// that still wait then.
+		// The client may have pushed its number twice, and the function may be running for the
+		// first push. So delay this error, and send it only to clients that are still waiting then.
 		err = errors.New("bad call: there is no request of this number")
 		r.rejection = err.Error()
 		r.made = r.made.Add(g.options.Timeout + time.Second)

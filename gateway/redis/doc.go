@@ -16,10 +16,11 @@
 // becomes a JSON string. The client receives {"status":"ok","data":…} or {"status":"error","data":"the error's text"}.
 // With "delay" in the request, the function is called after that many milliseconds.
 //
-// The number of a request has at most 19 digits, without leading zeros; a client takes a random one, or increments the
-// key CERBAS-COUNTER. With "reply": "list", the reply is in the list CERBAS-RESPONSE-DATABASE-NUMBER for 30 seconds.
-// Without, as for Cerbas's own clients, it is published on the channel of that name, and as MessagePack on the channel
-// with the prefix "MSGPACK:". An error is sent to both if the gateway cannot read the request.
+// The number of a request has at most 19 digits, without leading zeros; a client takes a random
+// one, or increments the key CERBAS-COUNTER. With "reply": "list", the reply is in the list
+// CERBAS-RESPONSE-DATABASE-NUMBER for 30 seconds. Without that field, as with Cerbas's own clients,
+// the reply is published on the channel of that name, and as MessagePack on the channel with the
+// prefix "MSGPACK:". An error is sent to both if the gateway cannot read the request.
 //
 // The names CERBAS_COUNTER, CERBAS_QUEUE and CERBAS-REQ-%010d work as well. So that clients with either counter do not
 // share a reply channel, the gateway keeps the second counter 1,000,000,000 above the first, from its first start on.
@@ -37,8 +38,8 @@
 // next 3 seconds. These promises are as durable as Redis is: if it restarts with older data, requests can be lost, or
 // called again.
 //
-// A client may subscribe up to 30 seconds after the function has returned; while there are more than 64 MiB of such
-// replies, up to a second.
+// A client may subscribe up to 30 seconds after the function has returned. While more than 64 MiB
+// of replies wait for subscribers, that time is one second.
 //
 // # Problems
 //
@@ -47,7 +48,7 @@
 //
 // # Security
 //
-// Everyone who can write to the Redis database can call functions. [Options.Functions] limits which. The user and
-// source in a request are what the client claims; checking them protects against mistakes only. docs/redis.md has
-// an access list for Redis.
+// Everyone who can write to the Redis database can call functions. [Options.Functions] limits which
+// functions. The user and source in a request are what the client claims; checking them protects
+// against mistakes only. docs/redis.md has an access list for Redis.
 package redis

@@ -12,7 +12,8 @@ var arguments = regexp.MustCompile(`(?s), with args beginning with:.*`)
 // scriptPosition matches what Redis adds to the error of a command in a script.
 var scriptPosition = regexp.MustCompile(`Error running script \(call to f_\w+\): (@user_script: ?\d+: )*| script: \w+, on @user_script:\d+\.`)
 
-// wrappedCode matches the general code that Redis 6.2 puts before that of a command in a script.
+// wrappedCode matches the general code that Redis 6.2 puts before the error code of a command in a
+// script.
 var wrappedCode = regexp.MustCompile(`^ERR -?([A-Z]{3,} )`)
 
 func withoutArguments(text string) string { return arguments.ReplaceAllString(text, "") }

@@ -49,16 +49,17 @@ type Options struct {
 	// development; in production they use 8. Redis must be of version 6.2 or later. Redis Cluster is not
 	// supported.
 	//
-	// With the option master_name, the URL names a Sentinel, and each option addr another one:
-	// redis://:PASSWORD@HOST1:26379/1?master_name=NAME&addr=HOST2:26379. User and password apply
-	// to the Sentinels, and also to the servers unless the options username or password are given.
+	// With the option master_name, the URL names a Sentinel, and each option addr names another
+	// Sentinel: redis://:PASSWORD@HOST1:26379/1?master_name=NAME&addr=HOST2:26379. User and
+	// password apply to the Sentinels, and also to the servers unless the options username or
+	// password are given.
 	URL string
 	// TLS configures the connections of a rediss:// URL, for example with a client certificate or a
 	// private CA. Nil trusts the CAs of the system. New makes a copy.
 	TLS *tls.Config
 	// Timeout limits each call of a function, without the delay that the request asks for. The default is 5 s.
 	Timeout time.Duration
-	// Functions, if not empty, are the only ones that clients may call.
+	// Functions, if not empty, are the only functions that clients may call.
 	Functions []string
 	// Users and Sources, if not empty, are the only values accepted in the fields "user" and "source" of requests.
 	Users, Sources []string
@@ -182,7 +183,7 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	g.replies.close()
 	sender.Wait()
 	if g.health.problem() == "" {
-		_ = g.renew(time.Second) // lets others take soon what reached this gateway's inbox after the last attempt
+		_ = g.renew(time.Second) // a short lease lets other gateways soon recover late arrivals in this gateway's inbox
 	}
 	if ctx.Err() == nil {
 		return fmt.Errorf("kith: the node has ended: %w", context.Cause(node.Context()))

@@ -10,7 +10,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// inspectInterval is the time between two looks at the settings of Redis, which can change at any time.
+// inspectInterval is the time between two checks of the settings of Redis, which can change at any
+// time.
 const inspectInterval = 2 * time.Second
 
 // inspector finds settings of Redis that lose requests or replies. It ignores failed connections,
@@ -18,7 +19,7 @@ const inspectInterval = 2 * time.Second
 type inspector struct {
 	gateway *Gateway
 	evicted int64 // the number of keys that Redis had evicted at the last look; -1 before the first
-	warned  bool  // that INFO is not available
+	warned  bool  // a warning that INFO is not available has been logged
 }
 
 // inspect checks the settings of Redis until ctx ends.
@@ -57,8 +58,8 @@ func (in *inspector) checkRights(ctx context.Context) {
 }
 
 // checkEviction reports a policy that evicts keys when Redis is full. The allkeys policies can
-// evict the queue and all delayed requests. The volatile ones, which many hosted servers have by
-// default, affect only replies in lists, so they are reported once Redis does evict.
+// evict the queue and all delayed requests. The volatile policies, which many hosted servers have
+// by default, affect only replies in lists, so they are reported once Redis does evict.
 func (in *inspector) checkEviction(ctx context.Context) {
 	g := in.gateway
 	info := g.client.InfoMap(ctx)

@@ -28,7 +28,7 @@ func packReply(status string, data []byte) []byte {
 	packed := bytes.NewBuffer([]byte{mapOfTwo})
 	encoder := codec.NewEncoder(packed, &messagePack)
 	for _, part := range []any{"status", status, "data", narrow(value)} {
-		encoder.MustEncode(part) // it knows all types of JSON
+		encoder.MustEncode(part) // the encoder supports all JSON types
 	}
 	return packed.Bytes()
 }

@@ -18,11 +18,13 @@ const (
 	blockTime = 3 * time.Second
 	// minBlockTime is the shortest wait. Redis 6.2 rounds a millisecond down to 0, which means no limit.
 	minBlockTime = 2 * time.Millisecond
-	// defaultLease is how long a gateway that does not renew it is taken for alive. It renews it four times as often.
+	// defaultLease is how long a gateway counts as alive after it has renewed its lease. A gateway
+	// renews the lease four times in that period.
 	defaultLease = 10 * time.Second
 )
 
-// takeRequests takes requests from Redis and starts their calls, until taking ends. The calls end with calling.
+// takeRequests takes requests from Redis and starts their calls, until the context taking ends. The
+// calls end with the context calling.
 func (g *Gateway) takeRequests(taking, calling context.Context) {
 	failures := reconnectBackoff()
 	var renewed time.Time
@@ -69,7 +71,8 @@ func (g *Gateway) start(ctx context.Context, batch int, entries []string) {
 	}
 }
 
-// untilNext returns how long to wait for a request if the next delayed one is due after d, or never if d is negative.
+// untilNext returns how long to wait for a request. d is the time until the next delayed request is
+// due, or negative if there is none.
 func (g *Gateway) untilNext(d time.Duration) time.Duration {
 	if limit := min(blockTime, g.lease/4); d < 0 || d > limit {
 		return limit
@@ -77,8 +80,8 @@ func (g *Gateway) untilNext(d time.Duration) time.Duration {
 	return d
 }
 
-// reserve adds free slots to those that are reserved, up to maxBatch, and returns their number. Without any, it waits for
-// one; it returns 0 when ctx ends or the lease must be renewed.
+// reserve reserves more free slots, up to maxBatch in total, and returns the total. If it has no
+// slot, it waits for one. It returns 0 when ctx ends or the lease must be renewed.
 func (g *Gateway) reserve(ctx context.Context, reserved int) int {
 	if reserved == 0 {
 		select {
@@ -100,8 +103,9 @@ func (g *Gateway) reserve(ctx context.Context, reserved int) int {
 	return reserved
 }
 
-// take returns up to max entries that are to be called now, and the time until the next delayed one, negative if there
-// is none. Before, it waits until there is a request in the queue, at most for the given time and until ctx ends.
+// take returns up to max entries that are due now, and the time until the next delayed entry, which
+// is negative if there is none. It first waits until the queue has a request, wait has passed, or
+// ctx ends.
 func (g *Gateway) take(ctx context.Context, batch, max int, wait time.Duration) (entries []string, next time.Duration, err error) {
 	running := context.WithoutCancel(ctx)
 	keys := []string{queue, inboxStart + g.id, callsStart + g.id, delayedKey, lostKey}
@@ -114,7 +118,9 @@ func (g *Gateway) take(ctx context.Context, batch, max int, wait time.Duration) 
 		taken = g.scripts.take.EvalSha(running, commands, keys, batch, 1)
 		_, _ = commands.Exec(running) // each command gets its error
 		if ignoreNil(waited.Err()) != nil {
-			// The connection has ended, and others may, too. Or Redis is out of memory: it refuses to wait, but not to take.
+			// Either the connection has ended, and other connections may end too, or Redis is out
+			// of memory. Without memory, Redis refuses the blocking command but still runs the
+			// script.
 			reconnectBackoff().Sleep(ctx)
 		}
 	}
@@ -149,13 +155,14 @@ func (g *Gateway) renew(lease time.Duration) error {
 	return ignoreNil(err)
 }
 
-// await waits until there is an element in one list and moves it to the end of another one, so that it is always in
-// Redis.
+// await waits until there is an element in one list and moves it to the end of another list, so
+// that it is always in Redis.
 func (g *Gateway) await(ctx context.Context, from, to string, limit time.Duration) error {
 	return ignoreNil(g.blocking.Do(ctx, "BLMOVE", from, to, "LEFT", "RIGHT", blockSeconds(limit)).Err())
 }
 
-// forwardRequests moves what clients push to the queue with the other name, until ctx ends.
+// forwardRequests moves requests from the queue's alternative name to the main queue, until ctx
+// ends.
 func (g *Gateway) forwardRequests(ctx context.Context) {
 	failures := reconnectBackoff()
 	for ctx.Err() == nil {

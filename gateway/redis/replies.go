@@ -41,7 +41,7 @@ type reply struct {
 	to            string // toChannel, toList or toBoth
 	json, packed  []byte
 	made          time.Time
-	next          time.Time // of the next attempt
+	next          time.Time // time of the next attempt
 	sent          bool      // Redis has received it once, so that only a subscriber is missing
 	failure       error     // of the last attempt
 	rejection     string    // why the function was not called, if the request was rejected
@@ -74,7 +74,7 @@ func (g *Gateway) send(r *reply) {
 	}
 }
 
-// keep puts replies into the outbox. Those that are too old are forgotten.
+// keep puts replies into the outbox. It drops replies that are too old.
 func (g *Gateway) keep(replies ...*reply) {
 	var dropped []string
 	for _, r := range replies {
@@ -128,7 +128,7 @@ func (g *Gateway) publish(r *reply) bool {
 	g.notices.clear(r.topic())
 	r.sent = true
 	if r.to == toBoth {
-		r.to = toChannel // it is in its list
+		r.to = toChannel // the reply is already in its list
 	}
 	return subscribers > 0
 }
@@ -171,8 +171,8 @@ type outbox struct {
 
 func newOutbox() *outbox { return &outbox{changed: make(chan struct{}, 1)} }
 
-// add schedules the next attempt, for a new reply at once, and later after half its age. It returns false if the reply is
-// too old.
+// add schedules the next attempt: at once for a new reply, and after half its age for an older
+// reply. It returns false if the reply is too old.
 func (o *outbox) add(r *reply) bool {
 	now := time.Now()
 	age := now.Sub(r.made)

@@ -16,7 +16,7 @@ type request struct {
 	Reply  string          `json:"reply"` // "list" for a reply in a list
 	Delay  label           `json:"delay"` // takeScript has waited already
 
-	unreadable bool // so that it is unknown where the client waits
+	unreadable bool // the request is malformed, so the reply's destination is unknown
 }
 
 // decodeRequest decodes and checks a request. After an error, the result has the fields that could
@@ -52,7 +52,8 @@ func (r request) destination() string {
 	return toBoth
 }
 
-// validDelay reports whether takeScript has understood a delay. It takes anything else for 0.
+// validDelay reports whether takeScript has understood a delay. The script treats any other text as
+// 0.
 func validDelay(text string) bool {
 	var milliseconds float64
 	return text == "" || text == "false" || json.Unmarshal([]byte(text), &milliseconds) == nil

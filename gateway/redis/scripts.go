@@ -21,8 +21,8 @@ const (
 	callsStart  = "CERBAS-KITH-CALLS-"   // with a gateway's ID, the hash of entries that it has taken, and the number of its last batch
 )
 
-// Redis runs scripts atomically. If it is out of memory, it refuses commands that need some, unless the script has
-// written before.
+// Redis runs scripts atomically. If it is out of memory, it refuses commands that need memory,
+// unless the script has already written something.
 type scripts struct{ take, renew, reply, rights *goredis.Script }
 
 func newScripts() scripts {
@@ -34,11 +34,12 @@ func newScripts() scripts {
 	}
 }
 
-// takeScript returns up to ARGV[2] entries whose functions are to be called now, after the number of milliseconds until
-// the next one, or -1, and the number of invalid entries that it has dropped from the queue.
-// Each is stored in the gateway's calls as ARGV[1]:1, ARGV[1]:2 and so on. ARGV[1] is a number that
-// grows. If it is the same as last time, because the reply was lost, the result is the same, too; if it is lower, a command
-// of a broken connection runs late, and takes nothing. Entries without a space are requests whose gateway died.
+// takeScript returns the number of milliseconds until the next delayed entry (or -1), the number of
+// invalid entries that it has dropped from the queue, and up to ARGV[2] entries that are due now.
+// It stores the entries in the gateway's calls as ARGV[1]:1, ARGV[1]:2 and so on. ARGV[1] is an
+// increasing batch number. If the number is the same as last time, the reply was lost, and the
+// script returns the same result. If the number is lower, the command comes late from a broken
+// connection, and takes nothing. Entries without a space are requests whose gateway died.
 const takeScript = `
 local queue, inbox, calls, delayed, lost = unpack(KEYS)
 local batch, max = ARGV[1], tonumber(ARGV[2])
@@ -105,9 +106,10 @@ local next = redis.call('ZRANGE', delayed, 0, 0, 'WITHSCORES')[2]
 return {next and math.max(0, math.ceil(next - now)) or -1, invalid, unpack(taken)}
 `
 
-// renewScript extends the lease of the gateway ARGV[1] by ARGV[2] milliseconds, and clears up after those whose leases
-// have ended: numbers in their inboxes return to the queue, and requests that they took are lost. It also keeps the two
-// counters of clients apart, because both use the same reply channels.
+// renewScript extends the lease of the gateway ARGV[1] by ARGV[2] milliseconds, and cleans up after
+// gateways whose leases have ended: numbers in their inboxes return to the queue, and requests that
+// they took are lost. It also keeps the two counters of clients apart, because both use the same
+// reply channels.
 const renewScript = `
 local gateways, queue, lost, counter, readme_counter = unpack(KEYS)
 local id, lease, inbox, calls = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
@@ -133,14 +135,16 @@ local first, second = tonumber(redis.pcall('GET', counter)) or 0, tonumber(redis
 if math.abs(first - second) < 5e8 then redis.pcall('INCRBY', readme_counter, first + 1e9 - second) end
 `
 
-// replyScript publishes a reply on the channel ARGV[3], as JSON and as MessagePack, and returns the number of
-// subscribers to these channels. Subscribers to patterns are not counted: they may be others than the client. With a
-// subscriber, it removes the call ARGV[1]. Without one, only the number remains, so that the client gets at least an
-// error if this gateway dies. If ARGV[2] is "list" or "both", it puts the reply into a list of that name, for 30 seconds;
-// with "list", it does nothing else and returns 1.
+// replyScript publishes a reply on the channel ARGV[3], as JSON and as MessagePack, and returns the
+// number of subscribers to these channels. Subscribers to patterns are not counted: they may not be
+// the client. With a subscriber, it removes the call ARGV[1]. Without one, only the number remains,
+// so that the client gets at least an error if this gateway dies. If ARGV[2] is "list" or "both",
+// it puts the reply into a list of that name, for 30 seconds; with "list", it does nothing else and
+// returns 1.
 //
-// If the call does not exist any more, Redis has lost its data, or other gateways have taken this one for dead and reply
-// themselves. Then it drops the reply and returns -1: the channel may belong to another request by now.
+// If the call does not exist any more, Redis has lost its data, or other gateways consider this
+// gateway dead and reply themselves. Then the script drops the reply and returns -1: the channel
+// may belong to another request by now.
 const replyScript = `
 local call, to, channel, json, packed = unpack(ARGV)
 if redis.call('HEXISTS', KEYS[1], call) == 0 then return -1 end

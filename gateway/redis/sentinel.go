@@ -25,14 +25,14 @@ var (
 
 // answer is the latest result of asking a Sentinel.
 type answer struct {
-	master    string   // its address
+	master    string   // the master's address
 	epoch     uint64   // rises with each failover; 0 if the user may not ask for it
 	sentinels []string // the addresses of the others
 	err       error
 }
 
-// chooseMaster returns the master of the latest failover. Among equals it prefers the one that more
-// Sentinels name, and then the current one. Without a valid answer the current one stays.
+// chooseMaster returns the master of the latest failover. In a tie it prefers the server that more
+// Sentinels name, and then the current master. Without a valid answer the current master stays.
 func chooseMaster(answers []answer, current string) string {
 	var latest uint64
 	for _, a := range answers {
@@ -62,8 +62,9 @@ type master struct {
 	end     context.CancelFunc
 }
 
-// sentinels follows the master. It asks each Sentinel independently, so a silent one delays nothing.
-// The failover client of go-redis depends on one Sentinel at a time, and keeps one that is silent.
+// sentinels follows the master. It asks each Sentinel independently, so a silent Sentinel delays
+// nothing. The failover client of go-redis is not used, because it depends on one Sentinel at a
+// time, and stays with that Sentinel even if it is silent.
 type sentinels struct {
 	target *target
 
@@ -84,7 +85,8 @@ func newSentinels(t *target) *sentinels {
 	}
 }
 
-// follow asks the Sentinels of the URL, and those that they know. stop ends that, and waits for it.
+// follow starts to poll the Sentinels in the URL, and the Sentinels that they know. stop ends the
+// polling, and waits for it to end.
 func (s *sentinels) follow(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -128,8 +130,8 @@ func (s *sentinels) watch(ctx context.Context, running *sync.WaitGroup, address 
 	}
 }
 
-// ask needs only the right to get the address. It reads the epoch first, so that a failover in
-// between cannot pair a new epoch with the former address.
+// ask queries one Sentinel. The user needs only the right to get the master's address. ask reads
+// the epoch first, so that a failover in between cannot pair a new epoch with the former address.
 func ask(ctx context.Context, client *goredis.SentinelClient, name string) (a answer) {
 	state, err := client.Master(ctx, name).Result()
 	if _, refused := errors.AsType[goredis.Error](err); err != nil && !refused {
@@ -221,7 +223,7 @@ func (s *sentinels) problem() string {
 	return "no Sentinel names the master of Redis, so a failover would not be followed: " + s.target.explain(err)
 }
 
-// dial connects to the master. The connection is closed when another server replaces that one.
+// dial connects to the master. The connection is closed when another server becomes the master.
 func (s *sentinels) dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	select {
 	case <-s.found:

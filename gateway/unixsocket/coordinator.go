@@ -17,7 +17,8 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// ackDelay is how long the acknowledgement of a request to another node waits for the error that no node handles it.
+// ackDelay is how long the gateway delays acknowledging a request for another node, so that it can
+// still report that no node handles the function.
 const ackDelay = 100 * time.Millisecond
 
 var (
@@ -42,8 +43,8 @@ func (g *gateway) accept(payload []byte) (acomm.Response, func()) {
 	return ack, run
 }
 
-// route passes a request to the first socket of this machine that accepts it. If there is none, it calls any node, and the
-// result waits for the reply.
+// route passes a request to the first socket of this machine that accepts it. If there is none, it
+// calls any node, and the returned function waits for the reply.
 func (g *gateway) route(r acomm.Request) (run func(), err error) {
 	sockets, local := g.socketsOf(r.Task), r
 	tracked := len(sockets) > 0 && r.ResponseHook.Scheme != "unix" // only the gateway communicates with other machines
@@ -69,8 +70,8 @@ func (g *gateway) route(r acomm.Request) (run func(), err error) {
 	return run, nil
 }
 
-// callCluster begins to call a function on any node. The result waits for the reply and sends it to the hook; it is nil if
-// no node handles the function.
+// callCluster begins to call a function on any node. The returned function waits for the reply and
+// sends it to the hook; it is nil if no node handles the function.
 func (g *gateway) callCluster(r acomm.Request) (run func()) {
 	var reply transport.Message
 	var failure error
@@ -94,7 +95,8 @@ func (g *gateway) callCluster(r acomm.Request) (run func()) {
 	}
 }
 
-// serveHTTP serves requests and streams on g.HTTP, if there is one. The result ends that.
+// serveHTTP serves requests and streams on g.HTTP, if there is one. The returned function stops
+// serving.
 func (g *gateway) serveHTTP() (stop func(context.Context)) {
 	if g.HTTP == nil {
 		return func(context.Context) {}
@@ -121,8 +123,8 @@ func (g *gateway) serveHTTP() (stop func(context.Context)) {
 	}
 }
 
-// acceptHTTP accepts a request as the body of any HTTP request, except from web pages. The status is otherwise always 200,
-// as of the original coordinator.
+// acceptHTTP accepts a request as the body of any HTTP request, except from web pages. The status
+// is otherwise always 200, as in the original coordinator.
 func (g *gateway) acceptHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Origin") != "" {
 		http.Error(w, "requests from web pages are refused", http.StatusForbidden)
@@ -155,8 +157,8 @@ func (g *gateway) isStream(u *url.URL) bool {
 	return err == nil && strings.HasPrefix(dir+"/", root+"/")
 }
 
-// streamsURL returns the URL under which other machines read streams. If ln listens on all addresses, it has the first
-// one of them that is not a loopback address.
+// streamsURL returns the URL under which other machines read streams. If ln listens on all
+// addresses, the URL has the first address that is not a loopback address.
 func streamsURL(ln net.Listener) *url.URL {
 	if ln == nil {
 		return nil

@@ -1,5 +1,6 @@
-// Package unixsocket connects a node with programs that call functions through unix sockets: those that were written
-// for mistifyio/provider and its coordinator, and others that speak the same protocol.
+// Package unixsocket connects a node with programs that call functions through unix sockets. These
+// are programs that were written for mistifyio/provider and its coordinator, and others that speak
+// the same protocol.
 //
 //	node.Handle("CPUInfo", cpuInfo)
 //	err := unixsocket.Serve(ctx, node, unixsocket.Options{Dir: "/run/kith"})
@@ -14,12 +15,13 @@
 //
 // The coordinator tries the sockets of this machine first, in the order of their names, and then other nodes.
 //
-// A provider creates its sockets itself, for example with module github.com/kith-go/kith/provider. Its
-// coordinator_url is the coordinator's socket, such as unix:///run/kith/coordinator/alpha.sock. The node handles its
-// tasks, so that all nodes can call them. When the provider stops or is killed, the node removes them within half a
-// second. Start its successor after the process has ended: calls in progress fail when another one listens at the socket.
-// The name of a provider must differ from the names of the nodes on its machine. A function whose name is not a
-// valid directory name is available only through the coordinator.
+// A provider creates its sockets itself, for example with module github.com/kith-go/kith/provider.
+// Its coordinator_url is the coordinator's socket, such as unix:///run/kith/coordinator/alpha.sock.
+// The node handles its tasks, so that all nodes can call them. When the provider stops or is
+// killed, the node removes them within half a second. Start its successor after the process has
+// ended: calls in progress fail when another process listens at the socket. The name of a provider
+// must differ from the names of the nodes on its machine. A function whose name is not a valid
+// directory name is available only through the coordinator.
 //
 // # Protocol
 //

@@ -63,8 +63,8 @@ func isTask(subject string) bool {
 	return filepath.Base(subject) == subject && !strings.HasPrefix(subject, ".") && !strings.HasPrefix(subject, "kith.")
 }
 
-// acceptFor accepts requests at the socket of a function. Other nodes get them only if this one certainly does not run them,
-// because callers choose a node by its socket.
+// acceptFor accepts requests at the socket of a function. A request goes to another node only if
+// this node has certainly not run it, because callers choose a node by its socket.
 func (g *gateway) acceptFor(subject string) acomm.Accept {
 	return func(payload []byte) (acomm.Response, func()) {
 		r, err := acomm.DecodeRequest(payload)

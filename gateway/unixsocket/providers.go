@@ -19,12 +19,12 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// socket is one at which a task is offered.
+// socket is a unix socket at which a task is offered.
 type socket struct {
 	path     string
 	file     fs.FileInfo // when a request was sent
 	priority int
-	gateway  bool // of a node, not of a provider
+	gateway  bool // the socket belongs to a node, not to a provider
 }
 
 // socketsOf returns the sockets of a task at which a process listens. They are in the order of their file names, as the
@@ -88,7 +88,8 @@ func (g *gateway) isProviderTask(subject string) bool {
 	return found
 }
 
-// updateTasks makes the node handle exactly the tasks that providers offer, with the priority of the first one.
+// updateTasks makes the node handle exactly the tasks that providers offer, with the priority of
+// each task's first provider.
 func (g *gateway) updateTasks() {
 	offered := make(map[string]int)
 	entries, err := os.ReadDir(g.Dir)
@@ -149,12 +150,13 @@ func (g *gateway) withdrawAll() {
 	}
 }
 
-// callProvider handles the tasks of providers. It asks the next provider only if the former one has not accepted the
-// request. If none has, it returns ErrNoHandler, and the caller tries the next node.
+// callProvider handles the tasks of providers. It asks the next provider only if the previous
+// provider has not accepted the request. If none has, it returns ErrNoHandler, and the caller tries
+// the next node.
 func (g *gateway) callProvider(ctx context.Context, r transport.Message) (transport.Message, error) {
 	id := acomm.NewID()
 	responses := make(chan acomm.Response, 1)
-	if err := g.responses.Track(id, 2*acomm.DefaultTimeout, func(r acomm.Response) { responses <- r }); err != nil { // ctx ends before
+	if err := g.responses.Track(id, 2*acomm.DefaultTimeout, func(r acomm.Response) { responses <- r }); err != nil { // ctx ends before this timeout
 		return transport.Message{}, fmt.Errorf("%w: %w", transport.ErrNoHandler, err)
 	}
 	defer g.responses.Forget(id)
@@ -169,7 +171,7 @@ func (g *gateway) callProvider(ctx context.Context, r transport.Message) (transp
 	return transport.Message{}, fmt.Errorf("%w: %w", transport.ErrNoHandler, err)
 }
 
-// send sends a request to one socket after the other until one has accepted it, and returns that.
+// send tries the sockets in order until one accepts the request, and returns that socket.
 func (g *gateway) send(ctx context.Context, sockets []socket, request acomm.Request) (accepted socket, err error) {
 	err = errNoProviders
 	for _, s := range sockets {
@@ -178,7 +180,7 @@ func (g *gateway) send(ctx context.Context, sockets []socket, request acomm.Requ
 		if err == nil {
 			return s, nil
 		}
-		if errors.Is(err, acomm.ErrNoAck) { // it may have accepted it
+		if errors.Is(err, acomm.ErrNoAck) { // the provider may have accepted the request
 			break
 		}
 	}
@@ -197,7 +199,7 @@ func (g *gateway) await(ctx context.Context, s socket, responses <-chan acomm.Re
 			return transport.Message{}, outcome.AsUnknown(context.Cause(ctx))
 		case <-tick.C:
 			if acomm.Stale(s.path) || s.isReplaced() {
-				ended++ // its response may be on the way
+				ended++ // the provider's response may be on the way
 			}
 			if ended == 2 {
 				return transport.Message{}, outcome.AsUnknown(errors.New("the provider has ended, or was replaced, without a response"))
