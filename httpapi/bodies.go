@@ -33,8 +33,8 @@ const (
 type bodyMemory struct {
 	atomic.Int64
 
-	mu      sync.Mutex // guards uploads, and the fields of each that say so
-	uploads []*upload  // the incomplete ones that are larger than firstRead, oldest first
+	mu      sync.Mutex // guards uploads, and the marked fields of each upload
+	uploads []*upload  // incomplete uploads larger than firstRead, oldest first
 }
 
 // upload is the body of one request.
@@ -121,9 +121,9 @@ func (m *bodyMemory) finish(u *upload) (counted int64, err error) {
 	return counted, nil
 }
 
-// read reads size bytes, or with -1 all, and counts them as they arrive. So a client that announces
-// a large body and sends nothing takes no memory, and no part of maxBodies. It calls admit before
-// it reads more than firstRead.
+// read reads size bytes, or the whole body if size is -1, and counts them as they arrive. So a
+// client that announces a large body and sends nothing takes no memory, and no part of maxBodies.
+// It calls admit before it reads more than firstRead.
 func (m *bodyMemory) read(u *upload, body io.Reader, size int64, admit func() error) ([]byte, error) {
 	next := func(n int64) int64 {
 		if size >= 0 {
@@ -160,13 +160,13 @@ func (m *bodyMemory) read(u *upload, body io.Reader, size int64, admit func() er
 
 // readBody reads the body of r, which counts against maxBodies until the end of the request. A body
 // that ends early is an error, never a shorter value. It is called after all other parameters were
-// read, and fails if one has a fault.
+// read, and fails if any of them is invalid.
 func (h *Handler) readBody(w http.ResponseWriter, r *http.Request, p *parameters, limit int64) (data []byte, err error) {
 	return h.readInto(&h.bodies, w, r, p, limit)
 }
 
-// readInto is readBody for a body that counts in memory. Requests that wait for others have a
-// counter of their own, so that they never keep others from writing.
+// readInto is like readBody, but charges the body to the given counter. Requests that wait for
+// other clients have their own counter, so that they never block writes.
 func (h *Handler) readInto(memory *bodyMemory, w http.ResponseWriter, r *http.Request, p *parameters, limit int64) (data []byte, err error) {
 	if p.err != nil {
 		return nil, p.err
@@ -194,7 +194,7 @@ func (h *Handler) readInto(memory *bodyMemory, w http.ResponseWriter, r *http.Re
 	counted, evicted := memory.finish(u)
 	if evicted != nil {
 		err = evicted
-		w.Header().Set("Connection", "close") // it cannot be read any more
+		w.Header().Set("Connection", "close") // the connection cannot be read any more
 	}
 	if err == nil {
 		context.AfterFunc(r.Context(), func() { memory.Add(-counted) })

@@ -71,7 +71,8 @@ func newTLSConfig(cert *credentials.Certificate) *tls.Config {
 	}
 }
 
-// followTokens passes new tokens in the files of c to api, which was made with opts, until stop.
+// followTokens passes new tokens from the files of c to api, until stop is called. opts are the
+// options that api was created with.
 func (c Config) followTokens(ctx context.Context, api *Handler, opts Options) (problems func() []string, stop func()) {
 	full := credentials.TokenFile{Path: c.TokenFile, Token: opts.Token}
 	read := credentials.TokenFile{Path: c.ReadTokenFile, Token: opts.ReadToken}

@@ -66,7 +66,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 	defer running.Wait()
 	defer cancel()
 	s := &eventStream{w: w, rc: http.NewResponseController(w), timeout: h.writeTimeout}
-	if r.ProtoMajor > 1 { // there the deadline also ends a stream that is not writing
+	if r.ProtoMajor > 1 { // with HTTP/2, the deadline also ends a stream that is not writing
 		s.timeout += h.heartbeat
 	}
 	s.open()
@@ -188,7 +188,7 @@ func (s *eventStream) open() {
 	s.write([]byte(": kith\n\n"))
 }
 
-// send sends an event. A client can resume the stream after one with an ID.
+// send sends an event. A client can resume the stream after an event with an ID.
 func (s *eventStream) send(id, event string, data any) error {
 	return s.sendEncoded(encodeEvent(id, event, data))
 }
@@ -198,7 +198,7 @@ func (s *eventStream) sendEncoded(e *encoding, err error) error {
 	if err != nil {
 		return err
 	}
-	defer runtime.KeepAlive(e) // other streams find it for as long
+	defer runtime.KeepAlive(e) // keeps e in the cache for other streams
 	return s.write(e.parts...)
 }
 

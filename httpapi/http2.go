@@ -23,7 +23,7 @@ func (h *Handler) acceptHTTP2(srv *http.Server) {
 
 	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor > 1 && h.auth.check(r, h.auth.pages) != nil {
-			// Each request stays in memory until its reply is read, so accept no further ones.
+			// Each request stays in memory until its reply is read, so accept no further requests.
 			w.Header().Set("Connection", "close")
 		}
 		if r.ProtoMajor > 1 && !isShareable(r) {

@@ -20,7 +20,8 @@ func (c lateConn) SetReadDeadline(t time.Time) error { return c.Conn.SetReadDead
 // SetWriteDeadline implements net.Conn.
 func (c lateConn) SetWriteDeadline(t time.Time) error { return c.Conn.SetWriteDeadline(c.extend(t)) }
 
-// extend leaves a deadline in the past alone: it is meant to interrupt a call.
+// extend returns the deadline with the allowance for scheduling delays. It leaves a deadline in the
+// past unchanged, because such a deadline is meant to interrupt a call.
 func (c lateConn) extend(deadline time.Time) time.Time {
 	if delay := c.late.Delay(); delay > 0 && deadline.After(time.Now()) {
 		return deadline.Add(late.RoundTrip * delay)

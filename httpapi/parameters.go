@@ -21,8 +21,8 @@ import (
 // maxTimeout bounds how long a client can make a request wait for the cluster.
 const maxTimeout = 25 * time.Second
 
-// parameters are those in the query of a request. err is the first fault. Unknown parameters
-// are faults: a misspelt condition must not become no condition.
+// parameters holds the query parameters of a request. err is the first error in them. Unknown
+// parameters are errors, so that a misspelt condition is not silently ignored.
 type parameters struct {
 	values url.Values
 	err    error
@@ -117,7 +117,7 @@ func ParseDuration(text string) (time.Duration, error) {
 }
 
 // conditions returns the conditions of a write: its fences, and at most one on the key. if-rev is
-// the current revision of the key, rev that plus one.
+// the current revision of the key, and rev is that revision plus one.
 func (p *parameters) conditions() (all []kv.Condition) {
 	if n := p.number("rev"); n > 0 {
 		all = append(all, kv.IfRevision(kv.Revision(n-1)))
@@ -137,7 +137,7 @@ func (p *parameters) conditions() (all []kv.Condition) {
 
 // context returns the context of a request that the cluster answers, with the parameter timeout. It
 // ends with the request at the latest. It is called after all parameters were read, and fails if
-// one has a fault.
+// any of them is invalid.
 func (p *parameters) context(r *http.Request) (context.Context, error) {
 	timeout := p.timeout()
 	if p.err != nil {

@@ -11,9 +11,10 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-// places bounds how many clients do something at the same time. An address of another machine gets
-// a quarter of the places at most, and all of them together cannot take those of this machine, of
-// members, and of clients of the unix socket.
+// places limits how many clients use a resource at the same time; each user takes one place. An
+// address of another machine gets at most a quarter of the places. All such addresses together
+// cannot take the places that are reserved for this machine, for members, and for clients of the
+// unix socket.
 type places struct {
 	node          Node
 	most          int
@@ -65,7 +66,7 @@ type noPlaceError struct {
 	error
 	places *places
 	client netip.Addr
-	total  bool // the limit is that of all addresses together
+	total  bool // the limit for all addresses together was reached
 }
 
 func (e *noPlaceError) Unwrap() error { return e.error }

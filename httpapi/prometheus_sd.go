@@ -18,7 +18,7 @@ type targetGroup struct {
 }
 
 // prometheusTargets serves /prometheus-sd and /prometheus-sd/{name}. It never reads a stale copy:
-// after an error Prometheus keeps its targets, while it believes any list.
+// after an error Prometheus keeps its targets, whereas a stale list would replace them.
 func (h *Handler) prometheusTargets(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "withdrawn", "timeout")
 	withdrawn := p.flag("withdrawn")
@@ -51,7 +51,7 @@ const settleTime = 500 * time.Millisecond
 
 // settledServices is requestedServices for a reader that keeps the result for long. An instance
 // that has lost its session is missing until it has registered again, and after an outage that can
-// be all of them. So a read that finds none is repeated.
+// be all of them. So a read that finds no instance is repeated.
 func (h *Handler) settledServices(ctx context.Context, r *http.Request) ([]service.View, error) {
 	views, err := h.requestedServices(ctx, r)
 	found := slices.ContainsFunc(views, func(v service.View) bool { return len(v.Instances) > 0 })

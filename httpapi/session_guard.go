@@ -14,7 +14,7 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// namedSessionKey is the key of the backend.Session that a change names, in its request's context.
+// namedSessionKey is the context key for the backend.Session that a request for a change names.
 type namedSessionKey struct{}
 
 // bindSession refuses a change whose header X-Session names a session that has ended. Every route
@@ -94,8 +94,8 @@ func (h *Handler) checkSessionAgain(r *http.Request) error {
 // state returns the replicated state of the node.
 func (h *Handler) state() backend.State { return backend.New(h.node.Sys()) }
 
-// stateFor returns the state for the changes of r. It makes none after the session that r names has
-// ended.
+// stateFor returns the state for the changes of r. That state refuses changes after the session
+// that r names has ended.
 func (h *Handler) stateFor(r *http.Request) backend.State {
 	if session, ok := r.Context().Value(namedSessionKey{}).(backend.Session); ok {
 		return h.state().In(session)

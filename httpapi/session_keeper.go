@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// maxSessions bounds the clients that one server holds something for, or that renew their
-	// sessions through it.
+	// maxSessions limits the client sessions of one server: the sessions that the server renews,
+	// plus the sessions that clients renew through it.
 	maxSessions = 4096
 	// sessionIdle is how long an unused session is remembered after its TTL.
 	sessionIdle = time.Minute
@@ -34,26 +34,26 @@ const (
 // as their connections are open. [Serve] runs it.
 type sessionKeeper struct {
 	node Node
-	name string // of the node; its status costs too much for each request
+	name string // the node's name, cached because Status is too expensive for each request
 	log  *slog.Logger
 	ttl  time.Duration
 
 	holders backend.Holders // of all sessions
 	wg      sync.WaitGroup
 
-	mu       sync.Mutex // guards the fields below, and those of sessions and connections that say so
+	mu       sync.Mutex // guards the fields below, and the marked fields of session and conn
 	closed   bool
 	sessions map[backend.Owner]*session
-	renewed  map[string]*renewedSession // those that clients renew through this server, by client
+	renewed  map[string]*renewedSession // sessions that clients renew through this server, by client
 
-	places *places // of both kinds
+	places *places // shared by both kinds of session
 }
 
 // renewedSession is a session that a client renews itself. Its fields are guarded by
 // sessionKeeper.mu.
 type renewedSession struct {
 	*sessionPlace
-	until time.Time // when it ends without another renewal through this server
+	until time.Time // when the session ends without another renewal through this server
 }
 
 // session is what this server knows of a client that holds something.
@@ -69,23 +69,23 @@ type session struct {
 	renewAt  time.Time
 	kept     bool // renewed here, until it has ended
 	renewing bool
-	over     bool // the connection that is the client was closed
+	over     bool // the connection that identifies the client was closed
 }
 
-// conn is a connection to the API. One that keeps a session may stay idle.
+// conn is a connection to the API. A connection that keeps a session alive has no idle timeout.
 type conn struct {
 	lateConn
 	keeper    *sessionKeeper
 	id        string
 	client    netip.Addr  // zero for a unix socket
 	owner     bool        // the client uses a socket of ListenSocket
-	sameUser  atomic.Bool // it has passed checkUser
+	sameUser  atomic.Bool // the connection has passed checkUser
 	keeps     atomic.Bool
 	idle      atomic.Bool
-	shared    atomic.Bool            // it has HTTP/2
+	shared    atomic.Bool            // the connection uses HTTP/2
 	keptAlive map[*session]bool      // guarded by sessionKeeper.mu
 	closed    atomic.Pointer[func()] // called by Close, once
-	release   func()                 // returns its place
+	release   func()                 // frees its place
 }
 
 // connKey is the key of the *conn in a request's context.
@@ -128,7 +128,7 @@ func (c *conn) setState(state http.ConnState) {
 	}
 }
 
-// listener accepts connections as *conn, and closes those that have no place.
+// listener accepts connections as *conn, and closes connections that exceed the limit.
 type listener struct {
 	net.Listener
 	keeper *sessionKeeper
@@ -219,7 +219,7 @@ func (k *sessionKeeper) beginRenewal(client string, c *conn) (*renewedSession, e
 	return s, nil
 }
 
-// forget returns the place of a session that a client has ended.
+// forget frees the place of a session that a client has ended.
 func (c *conn) forget(client string) {
 	if c == nil {
 		return
@@ -230,7 +230,7 @@ func (c *conn) forget(client string) {
 	c.keeper.dropRenewedLocked(client)
 }
 
-// dropRenewedLocked returns the place of a session that its client renews, if it has one.
+// dropRenewedLocked frees the place of a session that its client renews, if it has one.
 func (k *sessionKeeper) dropRenewedLocked(client string) {
 	if s := k.renewed[client]; s != nil {
 		delete(k.renewed, client)
@@ -238,8 +238,8 @@ func (k *sessionKeeper) dropRenewedLocked(client string) {
 	}
 }
 
-// dropLocked stops keeping a session that is not in use, and returns its place. With end it also
-// ends the session, in the background.
+// dropLocked stops keeping a session that is not in use, and frees its place. With end it also ends
+// the session, in the background.
 func (k *sessionKeeper) dropLocked(s *session, end bool) {
 	for c := range s.conns {
 		delete(c.keptAlive, s)
@@ -267,8 +267,9 @@ func (k *sessionKeeper) use(ctx context.Context, o backend.Owner, c *conn) (s *s
 	return s, done, nil
 }
 
-// adopt renews a session that this agent is to keep, if the cluster still has it from before it
-// gave way or the agent restarted. Otherwise it could time out just after its next slot is granted.
+// adopt resumes renewing a session that still exists in the cluster, after this agent has evicted
+// it (see withRoom) or has restarted. Otherwise the session could expire just after its next slot
+// is granted.
 func (k *sessionKeeper) adopt(ctx context.Context, s *session) error {
 	if s.Node == "" || s.adopted.Load() {
 		return nil
@@ -313,8 +314,8 @@ func (k *sessionKeeper) tryUse(o backend.Owner, c *conn) (s *session, done func(
 	return s, k.beginLocked(s, c), nil
 }
 
-// keepSession lets the session that this agent keeps for the client of r last while r does, and
-// while its connection is open. The caller calls done after the request.
+// keepSession keeps the session that this agent renews for the client of r alive, during r and for
+// as long as r's connection is open. The caller calls done after the request.
 func keepSession(r *http.Request) (done func()) {
 	id := r.Header.Get(httpwire.ClientHeader)
 	c, ok := r.Context().Value(connKey{}).(*conn)
@@ -348,8 +349,8 @@ func (k *sessionKeeper) beginLocked(s *session, c *conn) (done func()) {
 	}
 }
 
-// endIfOverLocked ends s in the background if the connection that is its client was closed, and its
-// last request has ended.
+// endIfOverLocked ends s in the background if the connection that identifies its client was closed,
+// and its last request has ended.
 func (k *sessionKeeper) endIfOverLocked(s *session) {
 	if !s.over || s.requests > 0 || k.closed || k.sessions[s.Owner] != s {
 		return
@@ -358,8 +359,8 @@ func (k *sessionKeeper) endIfOverLocked(s *session) {
 	k.dropLocked(s, true)
 }
 
-// run keeps the sessions until ctx ends. Then it ends those of connections, which are closed by
-// then; the others last for their TTL.
+// run keeps the sessions until ctx ends. Then it ends the sessions that belong to a connection,
+// because all connections are closed by then. The other sessions last for their TTL.
 func (k *sessionKeeper) run(ctx context.Context) {
 	interval := k.ttl / 5
 	tick := time.NewTicker(interval)
@@ -382,7 +383,7 @@ func (k *sessionKeeper) run(ctx context.Context) {
 	k.wg.Wait()
 }
 
-// check renews the sessions that are due, and forgets those that are no longer used.
+// check renews the sessions that are due, and forgets sessions that are no longer used.
 func (k *sessionKeeper) check(ctx context.Context, now time.Time, interval time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 // sessionPlace is the place of a session among maxSessions. Its fields are guarded by
 // sessionKeeper.mu.
 type sessionPlace struct {
-	address  netip.Addr // of the client that has taken it
+	address  netip.Addr // of the client that has taken the place
 	leave    func()
 	released bool
 	requests int    // in progress
@@ -51,10 +51,10 @@ type idlePlace struct {
 
 // withRoom calls take, which may need a place. If none is free, it makes room and calls take again.
 //
-// A session can end through any node, or time out, so the places of ended sessions are found here,
-// in the replicated state. If that is not enough, sessions that this agent keeps and that hold
-// nothing give way, the least recently used first. They are not ended, which could hit a slot that
-// their client takes meanwhile. They time out.
+// A session can end through any node, or expire, so withRoom looks in the replicated state for
+// places whose sessions have ended. If that frees too little, it evicts sessions that this agent
+// renews and that hold nothing, least recently used first. It lets them expire instead of ending
+// them, because their client may be taking a slot at that moment.
 func (k *sessionKeeper) withRoom(ctx context.Context, take func() error) error {
 	err := take()
 	if _, full := errors.AsType[*noPlaceError](err); !full || k.node.Sys().Barrier(ctx) != nil {
@@ -80,8 +80,8 @@ func (k *sessionKeeper) withRoom(ctx context.Context, take func() error) error {
 	}
 }
 
-// findUnused returns the places of sessions that have ended, and those of sessions that this agent
-// keeps and that hold nothing, in the order of their last use.
+// findUnused returns the places of sessions that have ended, and the places of sessions that this
+// agent keeps and that hold nothing, in the order of their last use.
 func (k *sessionKeeper) findUnused() (ended, empty []idlePlace) {
 	idle := k.idlePlaces()
 	clients := make([]string, len(idle))
@@ -119,7 +119,7 @@ func (k *sessionKeeper) idlePlaces() (idle []idlePlace) {
 	return idle
 }
 
-// dropIdle returns the places that have had no request since they were found.
+// dropIdle frees the places that have had no request since they were found.
 func (k *sessionKeeper) dropIdle(idle ...idlePlace) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -11,8 +11,8 @@ const maxSharedSlotStreams = 8192
 
 // takeStream takes a place for an event stream. The caller calls release at the end, once.
 //
-// A holder follows each of its slots with a stream. Those have places of their own, so that holders
-// and watchers cannot crowd each other out.
+// A holder follows each of its slots with a stream. These streams have their own limit, so that
+// holders and watchers cannot crowd each other out.
 func (h *Handler) takeStream(r *http.Request) (release func(), err error) {
 	switch {
 	case !isSlotStream(r):

@@ -18,7 +18,7 @@ func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 		return nil, fmt.Errorf("httpapi: cannot listen on the unix socket %s: %w", path, err)
 	}
 
-	dir, err := os.MkdirTemp(filepath.Dir(path), ".http") // mode 0700: nobody else connects before the socket has its mode
+	dir, err := os.MkdirTemp(filepath.Dir(path), ".http") // mode 0700, so no other user can connect before the socket has its mode
 	if err != nil {
 		return fail(err)
 	}

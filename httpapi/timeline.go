@@ -19,7 +19,8 @@ import (
 type Timeline struct {
 	// Events are what has happened in the cluster, the oldest first.
 	Events []kith.TimelineEvent `json:"events"`
-	// Silent are the listed peers that did not answer. What only they have noticed is missing.
+	// Silent are the listed peers that did not answer. Events that only those peers have seen are
+	// missing.
 	Silent []string `json:"silent"`
 }
 
@@ -70,7 +71,7 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	slices.Sort(silent)
-	silent, _ = fleet.SplitObservers(silent) // one that has gone is no problem
+	silent, _ = fleet.SplitObservers(silent) // an observer that has gone is not a problem
 	return reply(w, Timeline{Events: orEmpty(timeline.Merge(nodes...)), Silent: orEmpty(silent)})
 }
 

@@ -10,15 +10,15 @@ import (
 const unprotectedWarning = "the node has a cluster key, and its HTTP API requires no token: every user of this machine can read and change everything; " +
 	"serve it with httpapi.Start, or set Options.Token"
 
-// unprotected is the warning of a node about a handler that undoes the protection of its key. The
-// methods of a nil one do nothing.
+// unprotected is a node's warning about a handler without a token, which bypasses the protection of
+// the cluster key. The methods of a nil *unprotected do nothing.
 type unprotected struct {
 	node Node
 
 	mu      sync.Mutex // guards the fields below
 	served  bool       // the handler was passed to Serve, so it is not in a server of the program
-	servers int        // calls of Serve in progress that have more than sockets of ListenSocket
-	remove  func()     // takes the warning from the node; nil while it has none
+	servers int        // running calls of Serve with a listener that is not from ListenSocket
+	remove  func()     // removes the warning from the node; nil while the node has no warning
 }
 
 // warnIfUnprotected logs the warning and adds it to the node, if it applies. Otherwise it returns nil.
