@@ -15,7 +15,7 @@ type cachedClock struct {
 	exact func() time.Duration
 	cheap func() (wall, monotonic time.Duration)
 
-	offset atomic.Int64 // the highest that was measured; no measurement is too high
+	offset atomic.Int64 // the highest measured offset; no measurement is too high
 	readAt atomic.Int64 // the wall clock before the last reading
 }
 

@@ -24,7 +24,8 @@ type Gate struct {
 // lateKey marks the contexts of late calls.
 type lateKey struct{}
 
-// IsLate reports whether ctx is derived from that of a call which has passed a [Gate] after Begin.
+// IsLate reports whether ctx is derived from the context of a call that has passed a [Gate] after
+// Begin.
 func IsLate(ctx context.Context) bool { return ctx.Value(lateKey{}) != nil }
 
 // Begin makes all further calls late.

@@ -22,9 +22,9 @@ func NewOvertime(ctx context.Context) *Overtime {
 	return &Overtime{ctx: ctx, ended: ended, forget: context.AfterFunc(ctx, func() { ended() })}
 }
 
-// Run calls step with a context that ends extra later than that of the stop, and has its values and
-// its cause. If that time has passed, the context has ended before the call. Run returns that cause
-// if the step has run out of time.
+// Run calls step with a context that ends the duration extra after the stop's context, and has the
+// same values and cause. If that time has already passed, step gets a context that has ended. Run
+// returns the cause if the step has run out of time.
 func (o *Overtime) Run(extra time.Duration, step func(context.Context)) error {
 	var timer sync.WaitGroup
 	defer timer.Wait()
@@ -48,7 +48,8 @@ func (o *Overtime) Run(extra time.Duration, step func(context.Context)) error {
 	return context.Cause(ctx)
 }
 
-// RunUntil is Run with a context that also ends at the deadline. That is no error.
+// RunUntil is Run with a context that also ends at the deadline. Reaching the deadline is not an
+// error.
 func (o *Overtime) RunUntil(extra time.Duration, deadline time.Time, step func(context.Context)) error {
 	return o.Run(extra, func(ctx context.Context) {
 		ctx, cancel := context.WithDeadline(ctx, deadline)

@@ -6,8 +6,8 @@ import "context"
 
 type clientKey struct{}
 
-// WithClient returns a context whose calls count against the share of a client. All calls without
-// one share the name "".
+// WithClient returns a context whose calls count against the share of a client. All calls without a
+// client share the name "".
 func WithClient(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, clientKey{}, name)
 }

@@ -6,39 +6,42 @@ import (
 )
 
 const (
-	// minWasted is how many calls must have run in vain before any is passed over. Fewer are single
-	// callers in a hurry, which say nothing about the others.
+	// minWasted is how many calls must have run in vain before Order passes over any call. Fewer
+	// wasted calls may come from a few impatient callers, and say nothing about the other callers.
 	minWasted = 3
-	// The last trialPeriods of every trialEvery periods have no reserve. In the first, the calls
-	// that were passed over before still give up.
+	// The last trialPeriods of every trialEvery periods have no reserve. A trial needs two periods,
+	// because calls that were passed over earlier still give up during the first.
 	trialPeriods, trialEvery = 2, 12
 )
 
-// Order decides which call of a queue is next. Normally that is the oldest. But in a queue that is
-// longer than its callers wait, the oldest is about to give up, and all work would be for callers
-// that have gone. Then the next call is the oldest that still has enough time. Order learns how long
-// callers wait from those that give up, because many HTTP clients send no deadline.
+// Order decides which call of a queue is next. Normally that is the oldest. But if the queue's
+// delay exceeds the callers' timeouts, the oldest caller is about to give up, and all work would be
+// for callers that have gone. Order then passes over old calls, and picks the oldest call that
+// still has enough time. It learns the timeouts from callers that give up, because many HTTP
+// clients send no deadline.
 //
-// Enough time is that of a recent call, plus a reserve for slower ones and for the way back. The
-// reserve is the same share of the callers' time as the share of calls that were passed over and
-// lost. Under heavy overload, new calls are therefore served almost at once.
+// A call has enough time if its remaining time covers the duration of a recent call, plus a reserve
+// for slower calls and for the reply's way back. If the share p of calls was passed over and lost,
+// the reserve is p times the callers' timeout. Under heavy overload, new calls are therefore served
+// almost at once.
 //
-// The reserve must not sustain itself. By Little's law, a fixed number of callers that loses the
-// share p of its calls shortens the wait of the others by p/(1-p) of its time, which is more than
-// the reserve. So the losses shrink whenever the order of arrival would meet the callers' time. That
-// holds only on average, and calls may end in batches, so Order also makes trials without a reserve.
+// The reserve must not itself keep the losses going. By Little's law, if a fixed number of callers
+// lose the share p of their calls, the other calls wait less by p/(1-p) times the timeout, which is
+// more than the reserve. So the losses shrink whenever serving in arrival order would meet the
+// callers' timeout. That holds only on average, and calls may end in batches, so Order also makes
+// trials without a reserve.
 //
 // The zero value serves the oldest call. An Order is not safe for concurrent use.
 type Order struct {
-	runs     [3]time.Duration // of the last calls that were answered
-	answered time.Time        // the arrival of the newest of all such calls
+	runs     [3]time.Duration // durations of the last answered calls
+	answered time.Time        // the latest arrival time of any answered call
 	overload overload
 }
 
 // overload describes a time in which callers keep giving up.
 type overload struct {
 	until   time.Time
-	waits   span    // of those callers, in this period and the last
+	waits   span    // how long those callers waited, in this period and the last
 	wasted  int     // calls that had started when their callers left
 	lost    float64 // the share of calls that were passed over and lost, in the last period
 	period  period
@@ -53,7 +56,7 @@ func (v *overload) reserve() time.Duration {
 	return time.Duration(v.lost * float64(v.waits.shortest))
 }
 
-// period has the outcomes of about as long as callers wait.
+// period counts the outcomes of calls in an interval about as long as the callers' timeout.
 type period struct {
 	number         int
 	began          time.Time
@@ -64,7 +67,8 @@ type period struct {
 // span is a range of durations. The zero value is empty.
 type span struct{ shortest, longest time.Duration }
 
-// add extends the span. It forgets callers that are hasty beside d.
+// add extends the span to include d. If the shortest duration is hasty compared with the longest, d
+// replaces it.
 func (s *span) add(d time.Duration) {
 	if s.longest = max(s.longest, d); d < s.shortest || s.isHasty(s.shortest) {
 		s.shortest = d
@@ -96,7 +100,7 @@ func (o *Order) GaveUp(arrived, started, left time.Time) {
 	if left.After(v.until) {
 		*v = overload{period: period{began: left}}
 	}
-	if v.waits.isHasty(waited) { // hasty callers must not cost patient ones their turn
+	if v.waits.isHasty(waited) { // hasty callers must not cost patient callers their turn
 		return
 	}
 
@@ -120,7 +124,8 @@ func (o *Order) GaveUp(arrived, started, left time.Time) {
 	}
 }
 
-// IsPatient reports whether a caller that waits so long clearly outlasts those that give up.
+// IsPatient reports whether a caller that waits for the given time clearly outlasts the callers
+// that give up.
 func (o *Order) IsPatient(wait time.Duration) bool {
 	return wait > o.overload.waits.longest+o.overload.waits.longest/8
 }
@@ -142,7 +147,7 @@ func (o *Order) cutoff(oldest, now time.Time) (cutoff time.Time, ok bool) {
 		return time.Time{}, false
 	}
 
-	// While no call is answered, their time is unknown, so the estimate grows.
+	// While no call is answered, the duration of calls is unknown, so the estimate grows.
 	median := max(min(o.runs[0], o.runs[1]), min(max(o.runs[0], o.runs[1]), o.runs[2]))
 	run := median + v.failing.last.Sub(v.failing.first)/4
 

@@ -8,8 +8,8 @@ import (
 
 // Queue gives each lane in which items wait the same number of bytes (weighted fair queueing). The
 // next item is the one that would be finished first if all lanes were served at once, so a small
-// item in an idle lane passes the large ones of the others. A lane keeps its order, unless GaveUp is
-// called for it. The zero value is empty. It is not safe for concurrent use.
+// item in an idle lane passes the large items of other lanes. A lane keeps its order, unless GaveUp
+// is called for it. The zero value is empty. It is not safe for concurrent use.
 type Queue[K comparable, V any] struct {
 	lanes map[K]*lane[K, V] // none is empty
 	turns turns[K, V]
@@ -40,7 +40,7 @@ func (it *Item[K, V]) Waits() bool { return it.in != nil }
 type lane[K comparable, V any] struct {
 	oldest, newest *Item[K, V]
 	len, bytes     int
-	served         int64 // begins at that of the queue
+	served         int64 // starts at Queue.served
 	order          Order
 	cursor         *Item[K, V] // where the last search of firstAfter has ended, or nil
 	index          int         // in turns
@@ -65,7 +65,7 @@ func (l *lane[K, V]) firstAfter(t time.Time) *Item[K, V] {
 // Len returns the number of items.
 func (q *Queue[K, V]) Len() int { return q.len }
 
-// Bytes returns the sum of their sizes.
+// Bytes returns the sum of the items' sizes.
 func (q *Queue[K, V]) Bytes() int { return q.bytes }
 
 // Push adds an item at the end of its lane.

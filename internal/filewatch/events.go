@@ -70,7 +70,7 @@ func hasOldName(event fsnotify.Event) bool {
 	return event.Has(fsnotify.Create) && strings.HasPrefix(event.String(), plain.String()+" ")
 }
 
-// leadsThrough reports whether a path resolves to the same place as name, or to one below it.
+// leadsThrough reports whether a path resolves to the same place as name, or to a place below it.
 func (c Config) leadsThrough(name string) bool {
 	const slash = string(filepath.Separator)
 

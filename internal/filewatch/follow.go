@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// createDelay is how long a file that has appeared with content waits for the notification of a
-	// write. Without one it was moved there.
+	// createDelay is how long Follow waits for a write notification after a file has appeared with
+	// content. If none arrives, the file was moved there.
 	createDelay = 50 * time.Millisecond
 
 	// errorDelay is the least time for which an error must last. Editors remove a file for a moment
@@ -98,12 +98,12 @@ type follower struct {
 	File
 	watcher *Watcher
 
-	infos  []fs.FileInfo // of Paths before the last read; nil for those that were missing
+	infos  []fs.FileInfo // of Paths before the last read; nil for missing files
 	readAt time.Time
 
-	pending *Content      // differs from Known; nil if the file does not
-	since   time.Time     // when it was first seen
-	delay   time.Duration // for which it must stay
+	pending *Content      // content that differs from Known; nil if the file is unchanged
+	since   time.Time     // when pending was first seen
+	delay   time.Duration // how long pending must stay unchanged
 }
 
 // look reads the file, and updates what is pending.
@@ -124,7 +124,7 @@ func (f *follower) look() {
 		f.pending = nil
 	case !content.equal(f.pending):
 		f.pending, f.since, f.delay = &content, time.Now(), f.delayOf(content, how)
-	case how == created: // the look was faster than the notification
+	case how == created: // the file was read before the notification arrived
 		f.since, f.delay = time.Now(), f.delayOf(content, how)
 	case how != unknown:
 		f.delay = f.delayOf(content, how)

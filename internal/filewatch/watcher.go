@@ -19,8 +19,8 @@ import (
 const (
 	defaultPoll = 2 * time.Second
 
-	// writePause is the time between a write in place and the look at the file. Most writers have
-	// finished by then, and the others cause one look for many writes.
+	// writePause is the time between an in-place write and reading the file. Most writers have
+	// finished by then, and slower writers cause only one read for many writes.
 	writePause = 20 * time.Millisecond
 
 	// After maxNoise notifications about other files between two looks, a Watcher only polls, for
@@ -56,9 +56,9 @@ type Watcher struct {
 
 	system   *fsnotify.Watcher // nil while there is none
 	watching bool              // system watches a directory
-	nextArm  time.Time         // before it, a poll does not renew the watches
+	nextArm  time.Time         // polls do not renew the watches before this time
 
-	// The goroutine in receiving writes these.
+	// The goroutine that the field receiving tracks writes these fields.
 	receiving sync.WaitGroup
 	wake      chan struct{} // capacity 1
 	latest    atomic.Int32  // the origin that Wait has not taken yet
@@ -85,7 +85,7 @@ func New(cfg Config) *Watcher {
 }
 
 // usesKqueue reports whether fsnotify would use kqueue, and so open every file of a watched
-// directory. Closing one drops the program's POSIX locks on it, such as SQLite's.
+// directory. Closing such a file drops the program's POSIX locks on it, such as SQLite's.
 func usesKqueue(goos string) bool {
 	return slices.Contains([]string{"darwin", "ios", "dragonfly", "freebsd", "netbsd", "openbsd"}, goos)
 }

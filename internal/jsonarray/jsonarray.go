@@ -26,7 +26,7 @@ func NewWriter(out io.Writer, prefix string) *Writer {
 	return w
 }
 
-// SetEscapeHTML is that of [json.Encoder].
+// SetEscapeHTML works like the same method of [json.Encoder].
 func (w *Writer) SetEscapeHTML(on bool) { w.encoder.SetEscapeHTML(on) }
 
 // Add writes an element. It returns the error of its encoding or of the write.

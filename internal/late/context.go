@@ -16,8 +16,8 @@ func From(ctx context.Context) *Meter {
 	return m
 }
 
-// Behind is From for a public interface: it returns the result of v's method Meter, or nil if v
-// has none.
+// Behind returns the meter behind a value of a public interface: the result of v's method Meter, or
+// nil if v has no such method.
 func Behind(v any) *Meter {
 	if source, ok := v.(interface{ Meter() *Meter }); ok {
 		return source.Meter()

@@ -1,7 +1,8 @@
 package late
 
-// The hops of common exchanges if all nodes are late, with a margin: a goroutine that another one
-// wakes can be late too. Other counts of hops derive from these.
+// These are the numbers of hops in common exchanges if all nodes are late. They include a margin,
+// because a goroutine that another goroutine wakes can be late too. Other hop counts derive from
+// these constants.
 const (
 	// RoundTrip is a message and its answer on an open connection.
 	RoundTrip = 4

@@ -1,10 +1,11 @@
 // Package late measures how late the nodes of a cluster run.
 //
 // kith shares Go's scheduler with its program, and that scheduler has no priorities. A goroutine
-// that the network wakes, or that returns from a long system call, queues behind all runnable ones:
-// up to 20 ms for each that computes. That wait is the scheduling delay. A goroutine that a timer
-// wakes often skips the queue, so a time-out can fire while its answer waits to be read. Time-outs
-// therefore allow one delay for each hop: each time that the answer needs a goroutine to wake (S22).
+// that the network wakes, or that returns from a long system call, queues behind all runnable
+// goroutines, and waits up to 20 ms for each CPU-bound goroutine. That wait is the scheduling
+// delay. A goroutine that a timer wakes often skips the queue, so a time-out can fire while its
+// answer waits to be read. Time-outs therefore allow one delay for each hop: each time that the
+// answer needs a goroutine to wake (S22).
 //
 // Garbage collection near GOMEMLIMIT, and other processes on the same processors, add to the delay.
 //
@@ -19,10 +20,10 @@
 //
 // A write takes up to six delays. So does each move of a shard, and restoring the balance after a
 // lost session can take minutes. A busy node needs several delays more to report a silent node; in
-// a cluster of more than eight nodes, so do the idle ones.
+// a cluster of more than eight nodes, so do idle nodes.
 //
-// Package client leaves an agent whose reads take five seconds for a faster one, and its shards
-// then move.
+// Package client switches to a faster agent if an agent's reads take five seconds. The client's
+// shards then move.
 //
 // # Limits of the promises
 //
@@ -63,7 +64,8 @@ const (
 	// Max limits all delays, so that every time-out ends.
 	Max = 30 * time.Second
 
-	// The pauses between two probes, while all recent ones were punctual and otherwise.
+	// The pauses between two probes: calmPause while all recent probes were punctual, and latePause
+	// otherwise.
 	calmPause = 500 * time.Millisecond
 	latePause = 50 * time.Millisecond
 	// window is the number of probes that count.
@@ -76,8 +78,8 @@ type Meter struct {
 	simulated func(context.Context)
 	created   time.Time
 
-	due             atomic.Int64 // of the next probe, since created; 0 unless Run is running
-	highest, second atomic.Int64 // of the probes in the window
+	due             atomic.Int64 // when the next probe is due, relative to created; 0 unless Run is running
+	highest, second atomic.Int64 // the two highest delays of the probes in the window
 	missesNotices   atomic.Bool  // see maxNoticed
 
 	mu      sync.Mutex // guards the fields below
@@ -85,8 +87,8 @@ type Meter struct {
 	notices map[string]report
 }
 
-// NewMeter returns a meter. On a real machine simulated is nil. Otherwise it blocks for as long as a
-// goroutine would wait for a processor, or until its context ends.
+// NewMeter returns a meter. On a real machine, simulated is nil. Otherwise simulated is a function
+// that blocks for as long as a goroutine would wait for a processor, or until its context ends.
 func NewMeter(simulated func(context.Context)) *Meter {
 	return &Meter{simulated: simulated, created: time.Now(), peers: make(map[string]report), notices: make(map[string]report)}
 }
@@ -151,8 +153,8 @@ func (m *Meter) Delay() time.Duration {
 	return max(time.Duration(m.second.Load()), min(highest, m.overdue()))
 }
 
-// Queue makes a goroutine that a timer has woken late, on a simulated machine. On a real one it does
-// nothing.
+// Queue delays a goroutine that a timer has woken, on a simulated machine. On a real machine it
+// does nothing.
 func (m *Meter) Queue(ctx context.Context) {
 	if m != nil && m.simulated != nil {
 		m.simulated(ctx)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxNoticed is the size up to which the notices of a node reach all others in time. Gossip sends
-// them to random members, from an observer to about seven each second.
+// maxNoticed is the cluster size up to which the notices of a node reach all others in time. Gossip
+// sends them to random members, from an observer to about seven each second.
 const maxNoticed = 8
 
 // Pair has the time-outs of a [Meter] for an exchange with one other node. In a small cluster a late
@@ -16,7 +16,7 @@ type Pair struct {
 	other string
 }
 
-// With returns the pair of this node and the one with this name.
+// With returns the pair of this node and the node with this name.
 func (m *Meter) With(name string) Pair { return Pair{m, name} }
 
 // SetClusterSize records how many nodes run.

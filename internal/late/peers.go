@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A report counts for reportLife, and for reportHops delays of its sender or of this node.
+// A report stays valid for reportLife, plus reportHops scheduling delays of its sender or of this
+// node.
 const (
 	reportLife = 3 * time.Second
 	reportHops = RoundTrip
@@ -16,8 +17,8 @@ const (
 type Report struct {
 	// Own is the sender's delay.
 	Own time.Duration
-	// Voters is the highest Own of a voter that leads or that an election may need, and All that of any
-	// node. Only voters set them.
+	// Voters is the highest Own of a voter that leads or that an election may need, and All is the
+	// highest Own of any node. Only voters set them.
 	Voters, All time.Duration
 }
 

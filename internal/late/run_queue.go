@@ -16,7 +16,7 @@ type RunQueue struct {
 	released chan struct{} // closed to end the waits in progress; nil until there is one
 }
 
-// SetDelay sets the time that later calls of Wait take. 0 or less also ends those in progress.
+// SetDelay sets the time that later calls of Wait take. 0 or less also ends the waits in progress.
 func (q *RunQueue) SetDelay(delay time.Duration) {
 	q.delay.Store(int64(max(delay, 0)))
 	if delay <= 0 {

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Recheck is how often a time-out that only a delay holds open looks at that delay again. So one
-// pause of the process extends it by this much at most.
+// Recheck is how often an extended timeout checks whether the delay that extends it still applies.
+// So one pause of the process extends a timeout by at most this much.
 const Recheck = 500 * time.Millisecond
 
-// Allow returns a time-out that allows for the delay of the latest node on each of so many hops.
-// Prefer WithTimeout and AfterFunc, which follow a delay that changes.
+// Allow returns timeout, extended by the highest scheduling delay of any node for each hop. Prefer
+// WithTimeout and AfterFunc, which follow a delay that changes.
 func (m *Meter) Allow(timeout time.Duration, hops int) time.Duration {
 	return timeout + time.Duration(hops)*max(m.Cluster(), m.highestNotice())
 }
@@ -23,7 +23,7 @@ func (m *Meter) AfterFunc(timeout time.Duration, hops int, f func()) (stop func(
 	return afterFunc(timeout, func() time.Duration { return m.Allow(timeout, hops) }, f)
 }
 
-// afterFunc calls f when the result of limit has passed, which is timeout at least.
+// afterFunc calls f once the time that limit returns has passed. That time is at least timeout.
 func afterFunc(timeout time.Duration, limit func() time.Duration, f func()) (stop func() bool) {
 	var mu sync.Mutex // guards timer and pending
 	var timer *time.Timer
@@ -56,8 +56,8 @@ func afterFunc(timeout time.Duration, limit func() time.Duration, f func()) (sto
 	return stop
 }
 
-// WithTimeout is [context.WithTimeout] with the timing of AfterFunc. The context's Deadline is that
-// of ctx, because its own is not known in advance.
+// WithTimeout is [context.WithTimeout] with the timing of AfterFunc. The new context reports the
+// Deadline of ctx, because its own deadline is not known in advance.
 func (m *Meter) WithTimeout(ctx context.Context, timeout time.Duration, hops int) (context.Context, context.CancelFunc) {
 	return m.WithTimeoutCause(ctx, timeout, hops, context.DeadlineExceeded)
 }

@@ -1,10 +1,12 @@
-// Package leasectx provides contexts that look at the clock of their lease whenever they are asked.
+// Package leasectx provides contexts that check the clock of their lease in every call of Err or
+// Done.
 //
-// A timer alone ends a context too late: its goroutine can wait seconds for a CPU in a busy process,
-// and runs beside the holder's goroutines after a pause (docs/design/safety.md, S11). Here the goroutine
-// that calls Err or Done ends the context itself. Owners still need a timer for those that only wait.
+// A timer alone ends a context too late: its goroutine can wait seconds for a CPU in a busy
+// process, and races with the holder's goroutines after a pause (docs/design/safety.md, S11). Here
+// the goroutine that calls Err or Done ends the context itself. Owners still need a timer for
+// goroutines that are already waiting on Done.
 //
-// Each context wraps a standard one, so package context ends its children in the same call, and
+// Each context wraps a standard context, so package context ends its children in the same call, and
 // starts no goroutine for them.
 package leasectx
 
@@ -14,13 +16,14 @@ import "context"
 //
 // If the lease has run out, expire must cancel ctx or an ancestor, even if another goroutine has
 // begun to do so: only a call of cancel waits until all children have ended. expire runs
-// concurrently and under the mutexes of any caller. It must not ask the returned context.
+// concurrently and under the mutexes of any caller. It must not call Err or Done of the returned
+// context.
 func New(ctx context.Context, expire func()) context.Context {
 	return &leaseContext{ctx, expire}
 }
 
-// Inherit makes a context that is derived from one of [New] look at the same clock. It returns
-// other contexts unchanged.
+// Inherit makes a child of a context from [New] check the same clock. It returns other contexts
+// unchanged.
 func Inherit(child context.Context) context.Context {
 	if ancestor, ok := child.Value(ancestorKey{}).(*leaseContext); ok {
 		return New(child, ancestor.expire)

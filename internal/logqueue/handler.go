@@ -11,8 +11,8 @@ import (
 type handler struct {
 	queue *queue
 
-	// target is the program's handler with the attributes and groups of this one. The writer derives
-	// it from the parent's when it is first needed.
+	// target is the program's handler with the attributes and groups of this handler. The writer
+	// derives it from the parent's target when it is first needed.
 	target slog.Handler
 	parent *handler
 	derive func(slog.Handler) slog.Handler

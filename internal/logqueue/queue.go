@@ -2,9 +2,9 @@
 // code: it may block indefinitely, as on a full pipe, and consensus, renewals and gossip must not
 // wait for it.
 //
-// Callers never run the handler's methods, nor those of the values that they log. One goroutine
-// does that, in the order of the records. It exists only while there are records, so an idle queue
-// has no goroutine and no timer.
+// Callers never run the handler's methods, nor the methods of the values that they log. One
+// goroutine does that, in the order of the records. It exists only while there are records, so an
+// idle queue has no goroutine and no timer.
 package logqueue
 
 import (
@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// capacity is the number of records that can wait. Newer ones are dropped.
+	// capacity is the number of records that can wait. When the queue is full, new records are
+	// dropped.
 	capacity = 4096
 	// flushTimeout is how long Flush and Close wait for the handler.
 	flushTimeout = time.Second
@@ -38,12 +39,12 @@ type queue struct {
 	start time.Time
 
 	disabled atomic.Int64  // the highest level that root is known to ignore
-	askAgain atomic.Int64  // when that becomes uncertain, in nanoseconds since start
+	askAgain atomic.Int64  // when disabled becomes outdated, in nanoseconds since start
 	dropped  atomic.Uint64 // in total
 
 	mu      sync.Mutex // guards the fields below
 	waiting []*entry   // the first one is being written
-	begun   time.Time  // when the writer took that one
+	begun   time.Time  // when the writer took waiting[0]
 }
 
 // entry is a record that waits.
@@ -58,7 +59,7 @@ type entry struct {
 	written      chan struct{} // nil unless Flush waits for this entry
 }
 
-// Wrap returns a logger that passes its records to that of the program through a queue. The values
+// Wrap returns a logger that passes its records to the program's logger through a queue. The values
 // of their attributes are read later; only slices are copied.
 //
 // If log has a queue already, Wrap returns log and that queue, which Close then leaves to its owner.
@@ -126,8 +127,8 @@ func (q *queue) askLevels() {
 	q.askAgain.Store(math.MaxInt64) // the writer asks before each record
 }
 
-// next removes the entry that was written, and returns the one to write now, nil if there is none.
-// A gap in the log is an entry of its own.
+// next removes the entry that was written, and returns the entry to write now, nil if there is
+// none. A gap in the log is an entry of its own.
 func (q *queue) next() *entry {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -154,8 +155,8 @@ func (q *queue) next() *entry {
 	return nil
 }
 
-// Flush waits until the records of this moment are written, and reports whether they are. It waits
-// for one second at most, and returns at once if the handler has been blocked for that long.
+// Flush waits until the records that are queued now are written, and reports whether they are. It
+// waits for one second at most, and returns at once if the handler has been blocked for that long.
 func (q *Queue) Flush() bool {
 	q.mu.Lock()
 	if len(q.waiting) == 0 {
@@ -202,8 +203,8 @@ func (q *Queue) Close() {
 // Dropped returns the number of records that were lost.
 func (q *Queue) Dropped() uint64 { return q.dropped.Load() }
 
-// Problems returns a sentence while a record has waited for five seconds or more. It is always the
-// same, so that several queues in front of one handler make one problem.
+// Problems returns a sentence while a record has waited for five seconds or more. The sentence
+// never varies, so that several queues in front of one handler show up as one problem.
 func (q *Queue) Problems() []string {
 	q.mu.Lock()
 	defer q.mu.Unlock()

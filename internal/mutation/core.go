@@ -10,17 +10,17 @@ const (
 	LeaseRead Kind = "lease-read"
 	// ApplyTwice applies a repeated proposal again.
 	ApplyTwice Kind = "apply-twice"
-	// AddTwice does that only if the proposal adds to a counter.
+	// AddTwice applies a repeated proposal again only if it adds to a counter.
 	AddTwice Kind = "add-twice"
 	// ForgetSums restores the results of a snapshot without their sums.
 	ForgetSums Kind = "forget-sums"
 	// SendWithdrawn sends a command although its caller was told that it is not done.
 	SendWithdrawn Kind = "send-withdrawn"
-	// OvertakeOwnWrite lets a small batch pass earlier ones of its node at the leader.
+	// OvertakeOwnWrite lets a small batch pass earlier batches of its node at the leader.
 	OvertakeOwnWrite Kind = "overtake-own-write"
 	// ForgetVote loses the vote at a restart.
 	ForgetVote Kind = "forget-vote"
-	// ReuseReadContext uses the context of a read round for another one.
+	// ReuseReadContext uses the context of a read round for another round.
 	ReuseReadContext Kind = "reuse-read-context"
 	// ReadInMinority answers a read without a round although leader and sender are not a majority.
 	ReadInMinority Kind = "read-in-minority"
@@ -34,7 +34,7 @@ const (
 	DropChange Kind = "drop-change"
 	// StretchBeforeCommit relies on a longer TTL that the next leader may not know.
 	StretchBeforeCommit Kind = "stretch-before-commit"
-	// ShortenEarly commits a shorter TTL while the holder still relies on a long one.
+	// ShortenEarly commits a shorter TTL while the holder still relies on a longer TTL.
 	ShortenEarly Kind = "shorten-early"
 	// RenewInAnyTerm counts the sender of a renewal towards the majority, whatever its term.
 	RenewInAnyTerm Kind = "renew-in-any-term"
@@ -46,7 +46,7 @@ const (
 	GrantEarly Kind = "grant-early"
 	// RefusalIsCrash reports a crash without a FIN.
 	RefusalIsCrash Kind = "refusal-is-crash"
-	// ResetIsFIN takes the reset of a sentinel for a FIN.
+	// ResetIsFIN mistakes the reset of a sentinel for a FIN.
 	ResetIsFIN Kind = "reset-is-fin"
 	// TrustProxy calls a sentinel direct although its source port has changed.
 	TrustProxy Kind = "trust-proxy"
@@ -62,7 +62,7 @@ const (
 	TokenReused Kind = "token-reused"
 	// PromoteEarly makes voters of learners that lack a part of the log.
 	PromoteEarly Kind = "promote-early"
-	// ReuseID gives the Raft ID of a removed member to a new one.
+	// ReuseID gives the Raft ID of a removed member to a new member.
 	ReuseID Kind = "reuse-id"
 	// StaleChange applies a configuration change that was made for an earlier configuration.
 	StaleChange Kind = "stale-change"
@@ -70,7 +70,7 @@ const (
 	CountRemoved Kind = "count-removed"
 	// WaiterForgotten loses some notifications of waiting slots.
 	WaiterForgotten Kind = "waiter-forgotten"
-	// TrustHeartbeats takes a link for sound if small packets pass.
+	// TrustHeartbeats considers a link healthy if small packets get through.
 	TrustHeartbeats Kind = "trust-heartbeats"
 	// KeepLeader keeps leadership although more nodes reach another voter.
 	KeepLeader Kind = "keep-leader"

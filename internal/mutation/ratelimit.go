@@ -8,6 +8,7 @@ const (
 	RateLimitTrustsExpired Kind = "rate-limit-trusts-expired"
 	// RateLimitKeepsDamaged does not delete a count that has no TTL or no number.
 	RateLimitKeepsDamaged Kind = "rate-limit-keeps-damaged"
-	// RateLimitKeepsProbe lets no further call try after the one that tried in an outage has given up.
+	// RateLimitKeepsProbe lets no further call probe the cluster in an outage, once the probing
+	// call has given up.
 	RateLimitKeepsProbe Kind = "rate-limit-keeps-probe"
 )

@@ -1,6 +1,6 @@
-// Package admit divides what an agent has among its HTTP clients. A [Gate] makes them take turns,
-// and [Shares] bounds the requests that each has in progress. Both read the client from the context;
-// see package fair.
+// Package admit divides an agent's capacity among its HTTP clients. A [Gate] makes the clients take
+// turns, and [Shares] limits the requests that each client has in progress. Both read the client
+// from the context; see package fair.
 package admit
 
 import (
@@ -24,10 +24,10 @@ type Gate struct {
 	capacity, burst int64
 
 	mu     sync.Mutex
-	free   int64   // negative after work that was larger than the rest
+	free   int64   // negative after admitting work larger than the free capacity
 	demand int64   // all work that waits or is admitted
 	excess int64   // admitted work that was not taken from free
-	turns  []*lane // the next one first; none is empty
+	turns  []*lane // in the order of their turns; no lane is empty
 }
 
 // lane has the waiters of one client, the oldest first.
@@ -46,9 +46,10 @@ func NewGate(capacity int64, counts *usage.Queue) *Gate {
 	return &Gate{counts: counts, capacity: capacity, free: capacity}
 }
 
-// AllowBurst makes the gate refuse nothing while all work, waiting or admitted, is within size. Work
-// whose patience ends is then admitted without a turn: the gate may be full only because of a burst
-// or an outage, and the work can still succeed or find the cause. It returns g, which must be unused.
+// AllowBurst makes the gate refuse nothing while the total of waiting and admitted work is within
+// size. Work that has waited for its whole patience is then admitted out of turn. The gate may be
+// full only because of a burst or an outage, so the work may still succeed, or fail with the real
+// cause. AllowBurst returns g. Call it before g is used.
 func (g *Gate) AllowBurst(size int64) *Gate {
 	g.burst = size
 	return g
@@ -59,7 +60,7 @@ func (g *Gate) AllowBurst(size int64) *Gate {
 func (g *Gate) Enter(ctx context.Context, size int64, patience time.Duration) error {
 	g.mu.Lock()
 	g.demand += size
-	if g.free > 0 { // then none waits
+	if g.free > 0 { // free capacity means that no work is waiting
 		g.free -= size
 		g.mu.Unlock()
 		g.counts.Admitted.Add(1)
@@ -82,11 +83,11 @@ func (g *Gate) Enter(ctx context.Context, size int64, patience time.Duration) er
 	return err
 }
 
-// resumed is the client of the lanes of Resume. No header can contain it.
+// resumed is the client name under which Resume queues work. No header can contain it.
 const resumed = "\x00"
 
 // Resume is Enter for the next part of work that was admitted before. It goes ahead of new work, so
-// that some finishes in time however much arrives.
+// that some work finishes in time, however much new work arrives.
 func (g *Gate) Resume(ctx context.Context, size int64) error {
 	w := &waiter{size, make(chan struct{})}
 	l := &lane{resumed, []*waiter{w}}
@@ -109,7 +110,7 @@ func (g *Gate) Leave(size int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	// Only half goes to the excess, so that the other clients keep getting turns.
+	// Only half of the freed size repays the excess, so that the other clients keep getting turns.
 	repaid := min(g.excess, max((size+1)/2, g.free+size-g.capacity))
 	g.demand -= size
 	g.excess -= repaid

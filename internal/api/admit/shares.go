@@ -10,9 +10,9 @@ import (
 	"github.com/kith-go/kith/internal/usage"
 )
 
-// Shares bounds the requests in progress. A client gets another place only while it has fewer than
-// are free. So one client takes half of them at most, and n busy clients leave one part in n+1 to
-// the others. It is safe for concurrent use.
+// Shares bounds the requests in progress. Each request takes a place. A client gets another place
+// only while it holds fewer places than are free. So one client takes at most half of the places,
+// and n busy clients leave 1/(n+1) of them to other clients. It is safe for concurrent use.
 type Shares struct {
 	counts *usage.Queue
 
@@ -43,7 +43,7 @@ func (s *Shares) Enter(ctx context.Context) error {
 	return nil
 }
 
-// Leave returns the place that Enter has taken with ctx.
+// Leave frees the place that Enter has taken with ctx.
 func (s *Shares) Leave(ctx context.Context) {
 	client := fair.Client(ctx)
 

@@ -21,8 +21,8 @@ const (
 	// covers the time between the new certificate and its key.
 	certificateSettleTime = 2 * time.Second
 
-	// expiryNotice is how long before its end a certificate is reported. For one with a short life
-	// it is a sixth of that: tools renew when a third is left.
+	// expiryNotice is how long before its expiry a certificate is reported. For a short-lived
+	// certificate, the time is a sixth of its lifetime, because tools renew when a third is left.
 	expiryNotice = 14 * 24 * time.Hour
 )
 
@@ -35,7 +35,7 @@ type Certificate struct {
 	log               *slog.Logger
 	files             *certfile.Reader
 
-	latest *tls.Certificate // that was read; only the goroutine of Follow uses it
+	latest *tls.Certificate // the last pair that was read; only the goroutine of Follow uses it
 
 	mu    sync.Mutex       // guards the fields below
 	valid *tls.Certificate // what the server presents
@@ -160,7 +160,7 @@ func (c *Certificate) Problems() (all []string) {
 	return all
 }
 
-// Warnings returns that the certificate expires soon.
+// Warnings returns a warning if the certificate expires soon.
 func (c *Certificate) Warnings() []string {
 	pair, _ := c.current()
 	left, life := time.Until(pair.Leaf.NotAfter), pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore)

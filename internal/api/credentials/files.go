@@ -1,5 +1,5 @@
-// Package credentials reads the tokens and the certificate of an HTTP server, and follows their files.
-// Content that cannot be used is reported, and the former one stays valid.
+// Package credentials reads the tokens and the certificate of an HTTP server, and follows their
+// files. Content that cannot be used is reported, and the former content stays valid.
 package credentials
 
 import (

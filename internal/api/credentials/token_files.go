@@ -29,7 +29,8 @@ type TokenFile struct{ Path, Token string }
 // ReadToken returns the token in a file.
 func ReadToken(path string) (string, error) { return secret.LoadTokenFile(path) }
 
-// Server takes new tokens, or refuses both. It must not block.
+// Server is the server whose tokens [Tokens] updates. It accepts both new tokens or refuses both.
+// It must not block.
 type Server interface {
 	SetTokens(token, readToken string) error
 }
@@ -52,7 +53,7 @@ func WarnAboutTokenFile(log *slog.Logger, path, token string) {
 type Tokens struct {
 	mu         sync.Mutex // guards the fields below
 	full, read followedToken
-	refusal    error // why the API does not have both
+	refusal    error // why the API has refused the new tokens
 }
 
 // followedToken is the state of one token file.
@@ -74,7 +75,7 @@ func (f *Tokens) Follow(ctx context.Context, api Server, full, read TokenFile, l
 	var running sync.WaitGroup
 	watch := func(path, token string, state *followedToken) {
 		if path == "" || IsPipe(path) {
-			return // there is none, or a pipe that was read once
+			return // no file, or a pipe, which can be read only once
 		}
 		running.Go(func() {
 			for content := range filewatch.Follow(ctx, watchedTokenFile(path, token)) {
@@ -122,8 +123,8 @@ func watchedTokenFile(path, token string) filewatch.File {
 	}
 }
 
-// update takes new content of one file. It returns whether that has another token, and why the API
-// does not use it.
+// update takes new content of one file. It reports whether the content has a different token, and
+// returns an error if the API does not use that token.
 func (f *Tokens) update(api Server, state *followedToken, content filewatch.Content) (changed bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -3,7 +3,7 @@
 // The context of a handler normally ends when its caller has gone. Before a node runs a scheduled
 // call of another node, it therefore registers the call in an ephemeral key, under the condition
 // that the caller still leads the job. So every later leader of the job finds the key, and waits
-// for the call instead of starting another one beside it. The call continues without its caller
+// for the call instead of starting a second call in parallel. The call continues without its caller
 // while the key exists. If the caller has gone, the result replaces the registration.
 //
 // A call that cannot be registered, for example at the quota, runs like any other request.
@@ -63,7 +63,7 @@ type State struct {
 	// Started and Ended are by the clock of that node. Ended is zero during the call.
 	Started time.Time `json:"started"`
 	Ended   time.Time `json:"ended,omitzero"`
-	// Result is the beginning of the reply, and Error that of the error's text.
+	// Result is the beginning of the reply, and Error is the beginning of the error's text.
 	Result string `json:"result,omitempty"`
 	Error  string `json:"error,omitempty"`
 	// Interrupted is set if the error is not a result of the function: the program that serves it
@@ -95,9 +95,9 @@ func (c Call) Running(ctx context.Context, keys *kv.Store) bool {
 	return err == nil && json.Unmarshal(entry.Value, &s) == nil && s.Ended.IsZero()
 }
 
-// Await blocks until the call is not in progress, and returns its last state. If that has not
-// ended, there is no result: the node has failed, or has replied to the caller. If the call is not
-// registered, the state is zero. The error is the cause of ctx, or that of a watch.
+// Await blocks until the call is not in progress, and returns its last state. If that state has no
+// end time, there is no result: the node has failed, or has replied to the caller. If the call is
+// not registered, the state is zero. The error is the cause of ctx, or the error of a watch.
 func (c Call) Await(ctx context.Context, keys *kv.Store) (State, error) {
 	var last State
 	exists := false
@@ -109,7 +109,7 @@ func (c Call) Await(ctx context.Context, keys *kv.Store) (State, error) {
 		switch change.Kind {
 		case kv.Written:
 			last = State{}
-			exists = json.Unmarshal(change.Value, &last) == nil // or another program has written the key
+			exists = json.Unmarshal(change.Value, &last) == nil // invalid JSON means that another program has written the key
 		case kv.Deleted, kv.Expired, kv.Resync:
 			exists = false
 		}

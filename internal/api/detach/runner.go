@@ -17,8 +17,8 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// RegisterTimeout is how long a call waits for its registration, before it runs without one. If its
-// caller goes in that time, the call ends although its key may exist.
+// RegisterTimeout is how long a call waits for its registration, before it runs unregistered. If
+// its caller disconnects in that time, the call ends although its key may exist.
 const RegisterTimeout = 2 * time.Second
 
 const (
@@ -26,7 +26,7 @@ const (
 	finishTimeout, retryDelay = 10 * time.Second, 100 * time.Millisecond
 	// keepResult is how long a result waits for the next leader of its job.
 	keepResult = 24 * time.Hour
-	// maxResult and maxError are the bytes of a reply and of an error in a State.
+	// maxResult and maxError limit the length of a reply and of an error in a State, in bytes.
 	maxResult, maxError = 200, 500
 )
 
@@ -70,13 +70,14 @@ func (r *Runner) run(caller context.Context, call Call, fn func(context.Context)
 	}
 
 	end := begun
-	end.Error = "the handler has panicked" // unless it returns
+	end.Error = "the handler has panicked" // overwritten if the handler returns
 	defer func() {
 		end.Ended = time.Now().UTC()
 		r.finish(call, begun, end, caller.Err() != nil)
 	}()
 
-	// If the caller has gone during the registration, it may have missed that, and repeat the call.
+	// Detach the call only if its caller is still there. A caller that has gone during the
+	// registration may have missed the registration, and may repeat the call.
 	ctx := caller
 	if err == nil && caller.Err() == nil {
 		var cancel context.CancelFunc
@@ -94,7 +95,7 @@ func (r *Runner) run(caller context.Context, call Call, fn func(context.Context)
 	return reply, err
 }
 
-// register writes the key of a call, and returns a context that ends before the key can.
+// register writes the key of a call, and returns a context that ends before the key can disappear.
 func (r *Runner) register(ctx context.Context, call Call, begun State) (context.Context, error) {
 	ctx, cancel := context.WithTimeout(ctx, RegisterTimeout)
 	defer cancel()
@@ -107,8 +108,8 @@ func (r *Runner) register(ctx context.Context, call Call, begun State) (context.
 	return session.Context, err
 }
 
-// outlive returns a context with the values and the deadline of the caller's. It is canceled only
-// when the caller has gone, and this node has lost its session or closes.
+// outlive returns a context with the values and the deadline of caller. It is canceled only when
+// the caller has gone, and this node has lost its session or closes.
 func (r *Runner) outlive(caller, session context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(caller))
 	cancelDeadline := func() {}

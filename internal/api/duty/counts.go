@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// Outcome is how a request has ended, at the node that has its client.
+// Outcome is how a request has ended, at the node that its client is connected to.
 type Outcome uint8
 
 // The outcomes of a request.

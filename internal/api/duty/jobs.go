@@ -71,8 +71,8 @@ func (j *Jobs) Add(name string, stopScheduling func()) (end func()) {
 	}
 }
 
-// Drain makes all jobs begin no more calls, also those that are added later. It cancels no call, and
-// does not block.
+// Drain makes all jobs begin no more calls, including jobs that are added later. It cancels no
+// call, and does not block.
 func (j *Jobs) Drain() {
 	j.mu.Lock()
 	j.draining = true
@@ -83,8 +83,8 @@ func (j *Jobs) Drain() {
 	}
 }
 
-// Await blocks until the present jobs have ended, or ctx has. It returns the sorted names of those
-// that have not ended.
+// Await blocks until the present jobs have ended, or until ctx ends. It returns the sorted names of
+// the jobs that have not ended.
 func (j *Jobs) Await(ctx context.Context) (late []string) {
 	for _, job := range j.list() {
 		select {

@@ -16,8 +16,8 @@ type Attempt struct {
 	Holder string
 }
 
-// Misses is the set of attempts that had no answer the last time. The node's monitor repeats them, and
-// reports those that last. The zero value is ready, and safe for concurrent use.
+// Misses is the set of attempts whose last try got no answer. The node's monitor repeats them, and
+// reports the attempts that stay unanswered. The zero value is ready, and safe for concurrent use.
 type Misses struct{ set sync.Map }
 
 // Record notes the result of an attempt. A refusal is an answer, too.

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Vacancy is a duty that requests have found without a server.
+// Vacancy is a duty for which requests have found no server.
 type Vacancy struct {
 	// ID is the duty of the first request. For a set, it stands for all shards.
 	ID ID
@@ -21,18 +21,20 @@ type Vacancy struct {
 // Prober is a handler of package forward.
 type Prober interface {
 	// Probe reports whether a duty has no server, and why. It runs no request, and blocks until the
-	// holder answers or ctx ends. A holder that drains or does not answer leaves no vacancy.
+	// holder answers or ctx ends. A holder that drains or does not answer does not count as a
+	// vacancy.
 	Probe(ctx context.Context, id ID) (cause Cause, vacant bool)
 }
 
 // Cause says why a duty has no server. The zero value means that it has no holder.
 type Cause struct {
 	Holder  string // has the duty, and does not serve it
-	Mistake string // the error of a set that this node has declared wrongly
+	Mistake string // the error, if this node has declared the set wrongly
 }
 
-// Vacancies has at most one Vacancy for each group or set, and for a bounded number of them. The node's
-// monitor probes them, and reports those that last. The zero value is ready, and safe for concurrent use.
+// Vacancies has at most one Vacancy for each group or set, and limits their total number. The
+// node's monitor probes the vacancies, and reports the vacancies that persist. The zero value is
+// ready, and safe for concurrent use.
 type Vacancies struct {
 	mu     sync.Mutex
 	byName map[ID]Vacancy // the keys have no index

@@ -13,7 +13,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// Reasons that the client turns into errors with more than a text.
+// Reasons that the client turns into errors with structured details.
 const (
 	ReasonBound    = "bound"
 	ReasonConflict = "conflict"
@@ -22,9 +22,9 @@ const (
 )
 
 var (
-	// ErrInvalidReply means that a reply is not of this API.
+	// ErrInvalidReply means that a reply does not come from the kith API.
 	ErrInvalidReply = errors.New("did not answer as a kith agent does")
-	// ErrTimeout means that the time that the client has set is over.
+	// ErrTimeout means that the client's timeout has passed.
 	ErrTimeout = errors.New("timed out")
 	// ErrStale means that the agent cannot confirm that it has all committed changes.
 	ErrStale = errors.New("the agent's state may be stale")
@@ -35,7 +35,8 @@ var (
 	ErrLimit = errors.New("kith: the session waits for the lock, or holds it, with another limit")
 )
 
-// Problem is the body of every error reply. That of a lock that others hold also has the holder.
+// Problem is the body of every error reply. If others hold a requested lock, the reply also names
+// the holder.
 type Problem struct {
 	Error   string `json:"error"`
 	Reason  string `json:"reason,omitempty"`
@@ -92,7 +93,7 @@ var ReplyErrors = []struct {
 // DecodeError returns the error that a reason stands for, nil if this release does not know it.
 func DecodeError(reason string) error {
 	if reason == ReasonTimeout {
-		return context.DeadlineExceeded // the client's own
+		return context.DeadlineExceeded // the client's own deadline
 	}
 
 	for _, known := range ReplyErrors {

@@ -17,7 +17,7 @@ const (
 	EventEnd      = "end"    // the last event of a stream
 )
 
-// Events about the agent, in every stream but that of the nodes. Their data is a [Notice].
+// Events about the agent, in every stream except /nodes. Their data is a [Notice].
 const (
 	EventStale   = "stale"   // the agent may lack changes; repeated every StaleAfter
 	EventCurrent = "current" // it has caught up
@@ -27,7 +27,7 @@ const (
 type Notice struct {
 	// Kind is the name of the event. Clients skip kinds that they do not know.
 	Kind string `json:"kind"`
-	// Error and Reason are those of a Problem. EventCurrent has neither.
+	// Error and Reason mean the same as in a Problem. EventCurrent has neither.
 	Error  string `json:"error,omitempty"`
 	Reason string `json:"reason,omitempty"`
 }
@@ -45,8 +45,8 @@ type EventReader struct {
 	limit    int    // of one event, in bytes
 }
 
-// NewEventReader returns a reader of events of at most limit bytes. It calls received after each
-// line behind which nothing has arrived yet.
+// NewEventReader returns a reader of events of at most limit bytes. It calls received after a line
+// if no further input is buffered.
 func NewEventReader(r *bufio.Reader, limit int, received func()) *EventReader {
 	return &EventReader{r: r, received: received, limit: limit}
 }

@@ -23,7 +23,7 @@ func DecodeStrict(text []byte, v any) error {
 	return fmt.Errorf("%q cannot be a JSON %s", wrong.Field, wrong.Value)
 }
 
-// Convert stores in dst the JSON of src.
+// Convert encodes src as JSON, and decodes the result into dst.
 func Convert(src, dst any) error {
 	data, err := json.Marshal(src)
 	if err != nil {

@@ -23,7 +23,8 @@ func HTTPHeader(name string) string {
 	return messagePrefix + name
 }
 
-// MessageHeaders returns the headers of a message from those in HTTP, nil if there are none.
+// MessageHeaders extracts the headers of a message from HTTP headers. It returns nil if there are
+// none.
 func MessageHeaders(from http.Header) transport.Header {
 	header := transport.Header{}
 	for _, name := range sharedHeaders {

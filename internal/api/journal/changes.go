@@ -84,8 +84,9 @@ func canonicals(values []FileValue) (texts []string, counts map[string]int) {
 	return texts, counts
 }
 
-// CheckNumbers returns an error if the text of f has a number of the stored journal in the form that
-// a tool with 64-bit floats gives it: rounded, or as an integer with an exponent, which Go refuses.
+// CheckNumbers returns an error if a tool that uses 64-bit floats has damaged a number in the text
+// of f. That is the case if a number of the stored journal appears rounded, or as an integer with
+// an exponent, which Go refuses.
 func (f File) CheckNumbers(text []byte, stored File) error {
 	surplus, before := make(map[json.Number]int), stored.numbers()
 	for _, n := range f.numbers() {
@@ -95,7 +96,7 @@ func (f File) CheckNumbers(text []byte, stored File) error {
 		surplus[n]--
 	}
 
-	missing := make(map[float64]json.Number) // the first one that rounds to each float
+	missing := make(map[float64]json.Number) // the first number that rounds to each float
 	for _, n := range slices.Backward(before) {
 		if float, err := n.Float64(); err == nil && surplus[n] < 0 {
 			missing[float] = n

@@ -10,11 +10,13 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// ErrOutdated refuses to import a file that was not exported from the journal as it is now.
+// ErrOutdated is the error for importing a file that was not exported from the journal's current
+// version.
 var ErrOutdated = errors.New("the journal has changed since the export")
 
-// Import replaces the journal of a shard by a file. fence is the shard's lock. It fails if PlanImport
-// does. If it is interrupted, a sound journal stays as it was, and a damaged one stays unreadable.
+// Import replaces the journal of a shard by a file. fence is the shard's lock. It fails if
+// PlanImport does. If it is interrupted, a sound journal stays as it was, and a damaged journal
+// stays unreadable.
 func Import(ctx context.Context, store Store, fence kv.Holder, f File, force bool) error {
 	plan, err := PlanImport(ctx, store, f, force)
 	if err != nil {
@@ -29,8 +31,9 @@ type ImportPlan struct {
 	stored []kv.Entry
 }
 
-// PlanImport returns what an Import of f would write. It fails if the set has another count, with
-// kv.ErrTooLarge if an event does not fit into a value and, without force, with ErrOutdated.
+// PlanImport returns what an Import of f would write. It fails if the set has a different shard
+// count. It fails with kv.ErrTooLarge if an event does not fit into a value. Unless force is set,
+// it fails with ErrOutdated if the journal has changed since the export.
 func PlanImport(ctx context.Context, store Store, f File, force bool) (ImportPlan, error) {
 	if err := checkCount(ctx, store, f.Set, f.Count); err != nil {
 		return ImportPlan{}, fmt.Errorf("the file is for %d shards: %w", f.Count, err)
@@ -54,7 +57,7 @@ func PlanImport(ctx context.Context, store Store, f File, force bool) (ImportPla
 		return ImportPlan{}, err
 	}
 	for i, record := range records {
-		if len(record) > limits.ValueBytes { // it has one event then
+		if len(record) > limits.ValueBytes { // such a record has only one event
 			const text = "%w: event %d has %d bytes, the limit value_bytes is %d"
 			return ImportPlan{}, refused(fmt.Errorf(text, kv.ErrTooLarge, len(eventsOf(records[:i]))+1, len(record), limits.ValueBytes))
 		}
@@ -63,7 +66,7 @@ func PlanImport(ctx context.Context, store Store, f File, force bool) (ImportPla
 	c, damage := k.parse(entries)
 	txns := k.planGeneration(c.head.generation, snapshot, records, limits)
 	if damage != nil {
-		txns[0][0] = Op{Kind: OpDeletePrefix, Key: string(k)} // in place of the next generation alone
+		txns[0][0] = Op{Kind: OpDeletePrefix, Key: string(k)} // delete the whole journal, not only the next generation
 	}
 	txns[len(txns)-1] = append(txns[len(txns)-1], k.setHead(headOf(c.head.generation+1, snapshot)))
 	return ImportPlan{Txns: txns, stored: entries}, nil

@@ -71,8 +71,8 @@ func checkValues(fields map[string]member) error {
 	return check(fields["snapshot"], "the snapshot", false)
 }
 
-// decodeFields decodes an object. Errors of encoding/json have no reliable position, so after one
-// it decodes each field alone.
+// decodeFields decodes an object. Errors of encoding/json have no reliable position, so after an
+// error it decodes each field alone.
 func decodeFields[T any](object member, what string, into *T) error {
 	err := decode(object.value, into)
 	if err == nil {

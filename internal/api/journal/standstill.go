@@ -8,9 +8,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// Standstill is a time before a takeover in which a journal has certainly stored no request. The
-// journal's own time does not pass then, so it must not count towards the age of a retry either.
-// The zero value is none.
+// Standstill is a period before a takeover in which a journal has certainly stored no request. The
+// journal's clock does not advance in that period, so the period must not count towards the age of
+// a retry either. The zero value means no standstill.
 type Standstill struct{ from, to time.Time }
 
 // FindStandstill returns the standstill of a journal whose new owner is about to open it. seen
@@ -26,7 +26,8 @@ func FindStandstill(m *state.Machine, set string, count, index int, seen func(re
 	}
 	s := Standstill{from: seen(revision), to: time.Now()}
 
-	// If the leader has failed with the owner, only the next one has committed the last record.
+	// If the Raft leader failed together with the owner, the last record was committed only later,
+	// by the next leader. So estimate when that record was written.
 	if earlier, later := timeOf(before.Value), timeOf(last.Value); earlier != 0 && later >= earlier {
 		if written := seen(before.Revision).Add(time.Duration(later-earlier) * time.Millisecond); written.Before(s.from) {
 			s.from = written

@@ -10,8 +10,9 @@ import (
 	"unicode/utf8"
 )
 
-// changesText reports whether data, the JSON of live, has replaced bytes that are not UTF-8. The
-// program's own text may have the replacement character, so only the decoded value can show that.
+// changesText reports whether encoding live as the JSON in data has replaced bytes that are not
+// UTF-8. The program's own text may contain the replacement character, so only a comparison with
+// the decoded value can show that.
 func changesText[T any](data []byte, live, decoded *T) bool {
 	return hasReplacement(data) && textFinder{}.differs(reflect.ValueOf(live), reflect.ValueOf(decoded))
 }
@@ -34,8 +35,10 @@ type reference struct {
 	length int // of a slice
 }
 
-// differs also looks at the unexported fields of values that encode themselves. It follows only what
-// the decoder has built anew, so it does not reach what a value shares with the rest of the program.
+// differs reports whether a string in live has lost invalid UTF-8 bytes in decoded. It also
+// examines the unexported fields of values that encode themselves. It follows only references that
+// the decoder has created, so it does not reach data that a value shares with the rest of the
+// program.
 func (f textFinder) differs(live, decoded reflect.Value) bool {
 	if !live.IsValid() || !decoded.IsValid() || live.Type() != decoded.Type() || !f.enter(live, decoded) {
 		return false

@@ -1,10 +1,11 @@
 // Package origin marks the calls by key that the handlers and the loads of shards make.
 //
-// A shard that drains waits for its running calls, and these may wait for calls to shards that drain,
-// too. So each call that a handler makes gets a stamp, which the calls that it causes inherit.
-// A draining shard still admits the stamps up to its horizon: the time at which it began to drain, or
-// the highest stamp that it had seen by then. A call therefore waits only for shards with a lower
-// horizon than those that wait for it. That rules out a cycle, however wrong the clocks are.
+// A shard that drains waits for its running calls, and these may wait for calls to shards that
+// drain, too. So each call that a handler makes gets a stamp, which the calls that it causes
+// inherit. A draining shard still admits the stamps up to its horizon: the time at which it began
+// to drain, or the highest stamp that it had seen by then. A call therefore waits only for shards
+// with a lower horizon than the shards that wait for it. That rules out a cycle, however wrong the
+// clocks are.
 package origin
 
 import (
@@ -22,8 +23,8 @@ const Header = "shard-origin"
 // Stamp is a time in milliseconds since 1970. It is 0 for a call that no handler has made.
 type Stamp int64
 
-// Load is the stamp of a call that the function of a shard makes while it loads. The shard that it
-// calls must not wait for a turn behind it.
+// Load is the stamp of a call that the function of a shard makes while it loads. The called shard
+// must not wait behind the calling shard for its turn to load.
 const Load Stamp = math.MinInt64
 
 // Now returns the stamp of this moment.

@@ -110,7 +110,7 @@ func (f *Forwarder) Forward(w http.ResponseWriter, r *http.Request, target *url.
 			body.beginReply(w, r, resp)
 			return nil
 		},
-		FlushInterval: -1, // streams pass, also those of a known length
+		FlushInterval: -1, // flush at once, even if the reply has a known length
 		ErrorHandler: func(_ http.ResponseWriter, r *http.Request, cause error) {
 			cause = cmp.Or(context.Cause(r.Context()), cause)
 			err = fmt.Errorf("the server behind %s has not replied: %v", f.Prefix, cause)
@@ -124,8 +124,8 @@ func (f *Forwarder) Forward(w http.ResponseWriter, r *http.Request, target *url.
 	return connected.Load(), err
 }
 
-// rewrite makes a request one to the target. The headers about the client are those of this server,
-// not the client's own.
+// rewrite redirects a request to the target. It sets the headers that describe the client, and
+// replaces any such headers that the client has sent.
 func (f *Forwarder) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
 	prefix, out := f.Prefix, pr.Out.URL
 	out.Path, out.RawPath = strings.TrimPrefix(out.Path, prefix), strings.TrimPrefix(out.RawPath, prefix)
@@ -138,7 +138,7 @@ func (f *Forwarder) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
 		out.Path, out.RawPath = target.Path, target.RawPath // without a slash at the end
 	}
 
-	out.RawQuery = pr.In.URL.RawQuery // also what Go cannot parse
+	out.RawQuery = pr.In.URL.RawQuery // keeps parameters that Go cannot parse
 	maps.DeleteFunc(pr.Out.Header, func(name string, _ []string) bool {
 		return strings.HasPrefix(strings.ToLower(strings.ReplaceAll(name, "_", "-")), "x-forwarded-") // many servers take "_" for "-"
 	})
@@ -154,8 +154,8 @@ func (f *Forwarder) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
 	}
 }
 
-// redirect makes a redirect to the target one to the proxy's path, unless the target has used
-// X-Forwarded-Prefix for that.
+// redirect rewrites a redirect that points to the target, so that it points to the proxy's path. It
+// does nothing if the target has already applied X-Forwarded-Prefix.
 func (f *Forwarder) redirect(resp *http.Response, target *url.URL) {
 	under := func(path, prefix string) bool {
 		rest, ok := strings.CutPrefix(path, prefix)

@@ -14,7 +14,7 @@ const lastReadTimeout = time.Second
 type upload struct {
 	io.ReadCloser
 	complete atomic.Bool
-	overlaps bool // a reply in HTTP/1 has begun before it was complete
+	overlaps bool // an HTTP/1 reply began before the upload was complete
 }
 
 // Read implements [io.Reader].
@@ -33,9 +33,9 @@ func (u *upload) beginReply(w http.ResponseWriter, r *http.Request, reply *http.
 		return
 	}
 
-	_ = http.NewResponseController(w).EnableFullDuplex() // without it, the header below has that effect
+	_ = http.NewResponseController(w).EnableFullDuplex() // if this fails, the header below has the same effect
 	if u.overlaps = !u.complete.Load(); u.overlaps {
-		reply.Header.Set("Connection", "close") // an unread rest must not become the next request
+		reply.Header.Set("Connection", "close") // unread body bytes must not be parsed as the next request
 	}
 }
 
@@ -48,7 +48,7 @@ func (u *upload) endReply(w http.ResponseWriter, r *http.Request) {
 
 	rc := http.NewResponseController(w)
 	if rc.SetReadDeadline(time.Now().Add(lastReadTimeout)) == nil {
-		u.Read(nil) // reads of a body take turns
+		u.Read(nil) // blocks until the transport's read has returned
 		rc.SetReadDeadline(time.Time{})
 	}
 }

@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	// calmTime is how long a function must go without a failure after its pause to end a streak.
+	// calmTime is how long a function must run without a failure, after its pause, for its streak
+	// to end.
 	calmTime = time.Minute
-	// reportAfter is the length of a streak that is a problem.
+	// reportAfter is the number of consecutive failures from which a streak is reported as a
+	// problem.
 	reportAfter = 3
 	// maxNamed is how many functions the problems name.
 	maxNamed = 3
@@ -36,11 +38,11 @@ type Tracker struct {
 	streaks map[string]streak
 }
 
-// streak is the failures of one function in a row.
+// streak is a series of consecutive failures of one function.
 type streak struct {
 	failures int
 	cause    string    // the last error
-	end      time.Time // unless the function fails before
+	end      time.Time // when the streak ends, unless the function fails again
 }
 
 // NewTracker returns a Tracker. describe returns the words for a function in logs and problems,

@@ -9,11 +9,12 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// handlersPoll is the time between two looks at the handlers that a stop waits for.
+// handlersPoll is the time between two checks of the handlers that a stop waits for.
 const handlersPoll = 10 * time.Millisecond
 
 // Handlers counts the running handlers of a server, because http.Server.Shutdown does not wait for
-// those that have hijacked their connections. The zero value is ready, and safe for concurrent use.
+// handlers that have hijacked their connections. The zero value is ready, and safe for concurrent
+// use.
 type Handlers struct{ running atomic.Int64 }
 
 type handlersKey struct{}
@@ -32,7 +33,7 @@ func (h *Handlers) Count(next http.Handler) http.Handler {
 	})
 }
 
-// Await blocks until no handler counts, or ctx ends.
+// Await blocks until all handlers have returned or are exempt, or ctx ends.
 func (h *Handlers) Await(ctx context.Context) {
 	for h.running.Load() > 0 && wakeup.Sleep(ctx, handlersPoll) {
 	}

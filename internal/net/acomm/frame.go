@@ -18,8 +18,8 @@ import (
 // MaxFrame is the maximum size of a message in bytes.
 const MaxFrame = 64 << 20
 
-// ReadFrame reads a message: its length, as four bytes in big-endian order, and as many bytes. It allocates memory for
-// the bytes that arrive, not for those that the length announces.
+// ReadFrame reads a message: its length, as four bytes in big-endian order, and as many bytes. It
+// allocates memory for the bytes that arrive, not for the announced length.
 func ReadFrame(r io.Reader) ([]byte, error) {
 	var length [4]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {

@@ -18,8 +18,8 @@ import (
 // Timeout limits each exchange of a message and its acknowledgement.
 const Timeout = 10 * time.Second
 
-// ErrNoAck means that a message was sent and not acknowledged: the receiver may process it. After other errors of Send
-// it does not.
+// ErrNoAck means that a message was sent and not acknowledged: the receiver may process it. After
+// other errors of Send, the receiver does not process the message.
 var ErrNoAck = errors.New("the message was not acknowledged")
 
 // UnixURL returns the URL of a unix socket.
@@ -64,7 +64,7 @@ func exchange(ctx context.Context, path string, payload []byte) ([]byte, error) 
 	}
 	defer conn.Close()
 	failed := WriteFrame(conn, payload)
-	reply, err := ReadFrame(conn) // even then: a receiver can refuse a message before it has read all of it
+	reply, err := ReadFrame(conn) // read even after a write error: a receiver can refuse a message before it has read all of it
 	switch {
 	case err == nil:
 		return reply, nil

@@ -20,8 +20,8 @@ import (
 // maxMessages is how many messages a Server processes at the same time. Further clients wait.
 const maxMessages = 1024
 
-// Check returns an error if no process listens at the socket path, or if this one may not connect to it. The other process
-// does not notice the test.
+// Check returns an error if no process listens at the socket path, or if this process may not
+// connect to it. The other process does not notice the test.
 func Check(path string) error {
 	conn, err := net.Dial("unixgram", path) // the wrong type: a stream socket refuses it with another error
 	if err == nil {

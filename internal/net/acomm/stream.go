@@ -73,7 +73,8 @@ func serveOnce(ctx, offers context.Context, ln *net.UnixListener, src io.Reader)
 	return err
 }
 
-// streamWriter writes to the client of a stream. Once offers has ended, that client must keep reading.
+// streamWriter writes to the client of a stream. Once the context offers has ended, a write fails
+// if the client stops reading.
 type streamWriter struct {
 	conn   net.Conn
 	offers context.Context
@@ -140,7 +141,7 @@ func StreamHandler(allowed func(*url.URL) bool) http.HandlerFunc {
 		}
 		defer stream.Close()
 		if _, err := io.Copy(w, stream); err != nil {
-			panic(http.ErrAbortHandler) // so that the client does not take a part for the whole
+			panic(http.ErrAbortHandler) // so that the client does not mistake a partial stream for a complete one
 		}
 	}
 }

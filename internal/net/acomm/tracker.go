@@ -97,8 +97,9 @@ func (t *Tracker) ids() (ids []string) {
 // Len returns the number of requests without a response.
 func (t *Tracker) Len() int { return len(t.ids()) }
 
-// Track calls done with the response to the request id: once, on another goroutine. After the timeout, or
-// DefaultTimeout if it is not positive, that is an error.
+// Track calls done with the response to the request id: once, on another goroutine. If the timeout
+// passes first, done gets a response with an error. A timeout that is not positive means
+// DefaultTimeout.
 func (t *Tracker) Track(id string, timeout time.Duration, done func(Response)) error {
 	if timeout <= 0 {
 		timeout = DefaultTimeout
@@ -131,7 +132,8 @@ func (t *Tracker) Forget(id string) bool {
 // Deliver passes a response to its request and reports whether that was tracked. It blocks until done returns.
 func (t *Tracker) Deliver(r Response) bool { return t.deliver(nil, r) }
 
-// deliver passes a response to its request, which must be only unless that is nil.
+// deliver passes a response to its request. If the argument only is not nil, it must be that
+// request, or nothing is delivered.
 func (t *Tracker) deliver(only *pending, r Response) bool {
 	p := t.take(r.ID, only)
 	if p == nil {
@@ -154,7 +156,8 @@ func (t *Tracker) take(id string, only *pending) *pending {
 	return p
 }
 
-// receive accepts a response. It acknowledges unknown ones, too, as the original does.
+// receive accepts a response. It acknowledges responses to unknown requests, too, as the original
+// does.
 func (t *Tracker) receive(payload []byte) (Response, func()) {
 	var r Response
 	if err := json.Unmarshal(payload, &r); err != nil {

@@ -17,7 +17,7 @@ import (
 var marker = regexp.MustCompile(`\p{Pd}+ ?(?:BEGIN|END) [A-Z0-9 #.]*\p{Pd}{1,5}|-----B[A-Z ]*\n`)
 
 // decode returns the text of a file as package pem needs it: without comments, and with each marker
-// on a line of its own. That undoes indentation, and files that cat has joined.
+// on a line of its own. That removes indentation, and separates files that cat has joined.
 func decode(path string, data []byte) ([]byte, error) {
 	// Text between the blocks, such as the names of issuers, may have any encoding.
 	text, err := textfile.Decode(data)

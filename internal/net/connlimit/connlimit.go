@@ -1,6 +1,6 @@
-// Package connlimit bounds the number of connections that a listener serves, per remote address
-// and in total, so that clients cannot exhaust file descriptors or memory. Connections from
-// reserved addresses, those of the peers, do not count in the total.
+// Package connlimit bounds the number of connections that a listener serves, per remote address and
+// in total, so that clients cannot exhaust file descriptors or memory. Connections from reserved
+// addresses, which belong to peers, do not count in the total.
 package connlimit
 
 import (
@@ -16,8 +16,9 @@ var (
 	ErrTotal = errors.New("too many connections")
 )
 
-// maxReserved bounds the number of reserved addresses. It is somewhat more than a cluster has nodes, with
-// 1,024 peers and as many observers. The addresses of nodes that have gone stay until it is reached.
+// maxReserved bounds the number of reserved addresses. It is somewhat more than a cluster has
+// nodes, with 1,024 peers and as many observers. The addresses of nodes that have gone stay until
+// the limit is reached.
 const maxReserved = 2560
 
 // Limiter counts connections by remote address. Its methods are safe for concurrent use.
@@ -67,8 +68,8 @@ func (l *Limiter) Leave(host netip.Addr) {
 	}
 }
 
-// Reserve excludes connections from host, current and future ones, from the total. When too many
-// addresses are reserved, one without connections makes room.
+// Reserve excludes current and future connections from host from the total. When too many addresses
+// are reserved, an address without connections loses its reservation.
 func (l *Limiter) Reserve(host netip.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,7 +92,7 @@ func (l *Limiter) releaseIdle() bool {
 }
 
 // Raise admits up to limit connections from host. They still count in the total. When too many
-// addresses have a raised limit, the earlier ones lose it.
+// addresses have a raised limit, the earlier addresses lose their raised limit.
 func (l *Limiter) Raise(host netip.Addr, limit int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

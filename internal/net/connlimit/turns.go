@@ -18,7 +18,7 @@ type Turns struct {
 
 type hostTurns struct {
 	taken chan struct{} // has a token for each connection that proceeds
-	users int           // that proceed or wait
+	users int           // connections that proceed or wait
 }
 
 // NewTurns returns Turns in which perHost connections of each address proceed at a time.

@@ -34,7 +34,7 @@ type Transport struct {
 	*http.Transport
 
 	mu     sync.Mutex
-	latest map[net.Conn]*turn // only those in progress
+	latest map[net.Conn]*turn // only turns in progress
 }
 
 // Guard returns a Transport that sends its requests with t. It does not guard requests that reach t
@@ -70,7 +70,8 @@ type attempt struct {
 	returned bool
 }
 
-// turn is an attempt's use of a connection. It ends when the attempt returns or gets another one.
+// turn is an attempt's use of a connection. It ends when the attempt returns or gets another
+// connection.
 type turn struct {
 	conn     net.Conn
 	replying bool // the reply has begun to arrive; Transport.mu guards it
@@ -90,8 +91,8 @@ func (t *Transport) send(a *attempt, req *http.Request) (*http.Response, error) 
 	return t.Transport.RoundTrip(req.WithContext(ctx))
 }
 
-// take begins a turn on conn. It returns the turn that must end first, if any. One without a reply
-// does not count: that connection is shared, as with HTTP/2.
+// take begins a turn on conn. It returns the turn that must end first, if any. A turn without a
+// reply does not count: that connection is shared, as with HTTP/2.
 func (t *Transport) take(a *attempt, conn net.Conn) *turn {
 	t.mu.Lock()
 	defer t.mu.Unlock()

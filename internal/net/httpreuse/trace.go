@@ -37,7 +37,7 @@ func both(first, second func()) func() {
 	}
 }
 
-// tracedContext replaces the trace of a context with that of another.
+// tracedContext replaces the trace of a context with the trace of another context.
 type tracedContext struct {
 	context.Context
 	trace context.Context

@@ -14,7 +14,7 @@ import (
 const probeSpread = 250 * time.Millisecond
 
 // AnyMember returns the name and the IP:PORT of another member of this node's cluster that answers
-// at one of the addresses, or empty strings. Other nodes learn nothing about this one. It blocks
+// at one of the addresses, or empty strings. Other nodes learn nothing about this node. It blocks
 // until a member has answered, all addresses have failed, or ctx ends.
 func (l *Link) AnyMember(ctx context.Context, addresses []string) (name, addr string) {
 	return l.AnyNode(ctx, addresses, l.isMember)

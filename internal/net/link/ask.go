@@ -10,8 +10,9 @@ import (
 	"github.com/kith-go/kith/internal/late"
 )
 
-// Ask sends a question to another node over a new connection and returns the answer and that node's identity. The purpose
-// is Bootstrap unless the call says Join. It blocks until the answer arrives or ctx ends. The errors are those of Dial.
+// Ask sends a question to another node over a new connection and returns the answer and that node's
+// identity. The purpose is Bootstrap unless the call says Join. It blocks until the answer arrives
+// or ctx ends. It returns the same errors as Dial.
 func (l *Link) Ask(ctx context.Context, call Call, question []byte) ([]byte, Identity, error) {
 	if call.Purpose != Join {
 		call.Purpose = Bootstrap

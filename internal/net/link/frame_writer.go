@@ -21,8 +21,9 @@ const (
 	// spareFrames limits the length of the slice that is kept for the next frames.
 	spareFrames = 16 << 10
 
-	// directSize is the size of the largest frame that its sender may write to the socket, directUnsent how much the
-	// kernel may still hold then: its smallest buffer has room for both, so the write does not wait.
+	// A sender may write a frame directly to the socket if the frame has at most directSize bytes,
+	// and the kernel holds at most directUnsent bytes. The kernel's smallest buffer has room for
+	// both, so the write does not block.
 	directSize   = 4 << 10
 	directUnsent = 2 << 10
 )
@@ -36,7 +37,7 @@ type frameWriter struct {
 
 	mu     sync.Mutex // held while writing; guards the fields below
 	buf    *bufio.Writer
-	frames []queuedFrame // the last ones written, for reuse
+	frames []queuedFrame // the last frames written; the slice is reused
 }
 
 func newFrameWriter(p *Pipe, conn net.Conn) *frameWriter {
@@ -53,8 +54,8 @@ func (w *frameWriter) fail(err error) {
 	}
 }
 
-// writeDirectly writes the queue on the sender's goroutine, which is faster than waking the pipe's. It
-// reports false if another goroutine is writing, or if the write might block.
+// writeDirectly writes the queue on the sender's goroutine, which is faster than waking the pipe's
+// goroutine. It reports false if another goroutine is writing, or if the write might block.
 func (w *frameWriter) writeDirectly() bool {
 	if w.unsent == nil || !w.mu.TryLock() {
 		return false
@@ -110,7 +111,8 @@ func (w *frameWriter) beat() {
 	}
 }
 
-// timedWriter writes in pieces, each with a timeout: a slow reader is fine, one that reads nothing is not.
+// timedWriter writes in pieces, each with a timeout: a slow reader is fine, but a reader that reads
+// nothing causes an error.
 type timedWriter struct{ conn net.Conn }
 
 func (w timedWriter) Write(b []byte) (written int, err error) {

@@ -8,19 +8,20 @@ import (
 	"github.com/kith-go/kith/internal/ticker"
 )
 
-// When a host leaves its address, TCP notices only after seconds of unanswered retransmissions, and
-// on an idle connection never. A slow or saturated link looks the same. So while data on a
-// connection is unacknowledged, a PeerConn dials a second one: if that succeeds first, it replaces
-// the first one. This needs the kernel's TCP statistics, which only Linux gives; elsewhere the
-// kernel's own timeouts apply.
+// When a host loses its address, TCP notices only after seconds of unanswered retransmissions, and
+// never on an idle connection. A slow or saturated link looks the same. So while data on a
+// connection is unacknowledged, a PeerConn dials a second connection. If that dial succeeds before
+// the data is acknowledged, the second connection replaces the first. This needs the kernel's TCP
+// statistics, which only Linux provides; elsewhere the kernel's own timeouts apply.
 
 const (
-	// beatInterval is how often an idle connection carries a frame, and how often all are checked.
+	// beatInterval is how often an idle connection carries a frame, and how often every connection
+	// is checked.
 	beatInterval = 250 * time.Millisecond
-	// relaxedInterval replaces it while PeerConfig.Relaxed returns true.
+	// relaxedInterval replaces beatInterval while PeerConfig.Relaxed returns true.
 	relaxedInterval = 2 * time.Second
-	// silentAfter is how long data may be unacknowledged, beside two round trips, before a second
-	// connection is tried.
+	// silentAfter is how long data may be unacknowledged, in addition to two round trips, before a
+	// second connection is tried.
 	silentAfter = 500 * time.Millisecond
 )
 
@@ -35,8 +36,8 @@ type health struct {
 // silent reports whether the connection may be dead.
 func (h health) silent() bool { return h.unacked && h.heard > silentAfter+2*h.roundTrip }
 
-// watchHealth calls beat while a connection is idle. It returns another connection as soon as that
-// answers and the first one does not, and nil when ctx ends.
+// watchHealth calls beat while a connection is idle. It returns a new connection as soon as the
+// peer answers on it while the current connection stays silent. It returns nil when ctx ends.
 func (p *PeerConn) watchHealth(ctx context.Context, check func() (health, error), beat func()) *dialled {
 	interval := beatInterval
 	timer := time.NewTimer(interval)
@@ -50,7 +51,7 @@ func (p *PeerConn) watchHealth(ctx context.Context, check func() (health, error)
 		h, err := check()
 		switch {
 		case err != nil:
-			return nil // it is closed
+			return nil // the connection is closed
 		case h.silent():
 			if other := p.tryAnother(ctx, check, redialInterval+4*h.roundTrip); other != nil {
 				return other

@@ -6,7 +6,8 @@ import (
 	"net/netip"
 )
 
-// Joiner dials control ports for a node that has none yet. Its methods are safe for concurrent use.
+// Joiner dials control ports for a node that has no control port of its own yet. Its methods are
+// safe for concurrent use.
 type Joiner struct{ link *Link }
 
 // NewJoiner returns a Joiner. Of cfg it uses Network, Name, Incarnation, Feature,

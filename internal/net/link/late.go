@@ -9,12 +9,13 @@ import (
 	"github.com/kith-go/kith/internal/late"
 )
 
-// The time-outs of a link allow for the scheduling delays that its node knows (S22). A stranger
-// states its delay in the handshake, which that delay can prevent. So after a handshake has timed
-// out, a few further ones with the same party get more time.
+// The time-outs of a link allow for the scheduling delays that its node knows (S22). An unknown
+// node states its delay in the handshake, but that same delay can make the handshake time out. So
+// after a handshake has timed out, a few further handshakes with the same party get more time.
 
 const (
-	// extraTime is what those handshakes get, for slowMemory after the time-out.
+	// extraTime is the additional time for those handshakes. It applies for slowMemory after the
+	// timeout.
 	extraTime  = 40 * time.Second
 	slowMemory = time.Minute
 	// At most maxSlowParties have maxExtended such handshakes each. That leaves three quarters of
@@ -22,8 +23,9 @@ const (
 	maxSlowParties, maxExtended = 32, 4
 )
 
-// slowParties are the hosts that have dialled, and the addresses that were dialled, whose handshake
-// has timed out. The zero value is ready. It is safe for concurrent use.
+// slowParties records the parties whose handshake has timed out: the calling host for an incoming
+// connection, and the dialled address for an outgoing connection. The zero value is ready. It is
+// safe for concurrent use.
 type slowParties struct {
 	mu      sync.Mutex // guards parties and their fields
 	parties map[string]*slowParty
@@ -83,9 +85,9 @@ func meterOf(c net.Conn) *late.Meter {
 	return nil
 }
 
-// allowForReader returns how much longer than usual a write may wait for a late reader. It gives the
-// kernel as much more time, which otherwise ends a connection whose window stays full. It is cheap
-// enough for each write.
+// allowForReader returns how much longer than usual a write may wait for a late reader. It extends
+// the kernel's timeout by the same amount, because the kernel would otherwise end a connection
+// whose window stays full. It is cheap enough for each write.
 func (c *conn) allowForReader() time.Duration {
 	if now := time.Since(c.opened); now >= time.Duration(c.allowanceEnd.Load()) {
 		c.allowanceEnd.Store(int64(now + late.Recheck))

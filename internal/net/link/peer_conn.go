@@ -33,11 +33,12 @@ type PeerConfig struct {
 	// which the peer's name leads now. It must fail if another node answers, and must not take
 	// longer than a handshake may. Calls overlap.
 	Dial func(ctx context.Context, addr string) (net.Conn, Identity, error)
-	// LastAddr returns the address at which the peer was reached last, or "". It must not block.
-	// Without it, the address of a lasting connection is dialled once, as soon as that has ended.
+	// LastAddr returns the address at which the peer was reached last, or "". It must not block. If
+	// LastAddr is nil, the address of a long-lived connection is redialled once, as soon as that
+	// connection ends.
 	LastAddr func() string
-	// OnDown is called with the error of each failed dial and each lost connection, except for one
-	// that was replaced. The goroutine of Run calls it, without locks held.
+	// OnDown is called with the error of each failed dial and each lost connection, except for a
+	// connection that was replaced. The goroutine of Run calls it, without locks held.
 	OnDown func(err error)
 	// Relaxed reports whether a dead connection may go unnoticed for a few seconds. Then it is
 	// checked less often. It must not block.
@@ -122,7 +123,7 @@ func (p *PeerConn) down(err error) {
 	}
 }
 
-// serve passes a connection to user, and closes it. It may return another one, to be used instead.
+// serve passes a connection to user, and closes it. It may return a replacement connection.
 func (p *PeerConn) serve(ctx context.Context, d *dialled, user PeerUser) (next *dialled, err error) {
 	defer HangUp(d.conn)
 	if ctx.Err() != nil {
@@ -130,7 +131,7 @@ func (p *PeerConn) serve(ctx context.Context, d *dialled, user PeerUser) (next *
 	}
 
 	select {
-	case <-p.nudge: // it is obsolete: the peer has answered
+	case <-p.nudge: // the nudge is obsolete: the peer has answered
 	default:
 	}
 	p.log.Debug("connected to peer", "addr", d.conn.RemoteAddr())
@@ -153,13 +154,13 @@ func (p *PeerConn) serve(ctx context.Context, d *dialled, user PeerUser) (next *
 	return next, err
 }
 
-// connect dials, after a pause, until there is a connection. It returns nil when ctx ends. lost is
-// the last address of the first round, if there is no LastAddr.
+// connect dials, after a pause, until there is a connection. It returns nil when ctx ends. If there
+// is no LastAddr, the first round uses lost as the last address.
 //
-// Each round dials the last address, and the name as soon as that has failed or is slow. The next
-// round begins a back-off after the name has failed, and after redialInterval at the latest.
-// Earlier dials continue meanwhile: they may be on a slow link, or go to an address that the peer
-// has left.
+// Each round dials the last address, and the name as soon as that has failed or is slow. Once the
+// dial of the name has failed, the next round begins after a backoff. It begins after
+// redialInterval at the latest. Earlier dials continue meanwhile: they may be on a slow link, or go
+// to an address that the peer has left.
 func (p *PeerConn) connect(ctx context.Context, pause time.Duration, lost string, backoff *retry.Backoff) *dialled {
 	dials := newDials(ctx, p.cfg.Dial)
 	defer dials.close()
@@ -167,7 +168,7 @@ func (p *PeerConn) connect(ctx context.Context, pause time.Duration, lost string
 	round := time.NewTimer(pause)
 	defer round.Stop()
 
-	var began time.Time         // of the latest round
+	var began time.Time         // start of the latest round
 	var byName <-chan time.Time // nil unless the last address has its head start
 	for nudge := p.nudge; ; {
 		select {

@@ -18,7 +18,7 @@ const DefaultMaxQueue = 64 << 20
 // PipeConfig configures a pipe. Dial and Route are required.
 type PipeConfig struct {
 	PeerConfig
-	// Route is that of all frames.
+	// Route is the route of all frames.
 	Route Route
 	// OnUp is called for each new connection, before anything is sent over it, with its remote
 	// address and the node there. It may be nil. The pipe's goroutine calls it, without locks held.
@@ -89,7 +89,7 @@ func (p *Pipe) Queued() int {
 	return p.queued
 }
 
-// Nudge makes a pipe that waits before the next dial do so now, because the peer was seen alive.
+// Nudge makes a pipe that is waiting to redial dial at once, because the peer was seen alive.
 func (p *Pipe) Nudge() { p.conn.Nudge() }
 
 // Send queues a frame, and writes it if it is small and the socket idle. It does not wait for the

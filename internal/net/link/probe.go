@@ -7,9 +7,10 @@ import (
 	"os"
 )
 
-// AskIdentity asks the node at a control port for its identity, for a program that is no node. Of cfg it uses Network, Cluster, Name, Key
-// and Late. The name must not be that of a node. It blocks as Dial does, and returns its errors. With Late, a host that
-// accepts the connection gets the additional time of a busy node at once.
+// AskIdentity asks the node at a control port for its identity, for a program that is not a node.
+// Of cfg it uses Network, Cluster, Name, Key and Late. The name must not belong to a node. It
+// blocks as Dial does, and returns its errors. With Late, a host that accepts the connection gets
+// the additional time of a busy node at once.
 func AskIdentity(ctx context.Context, cfg Config, addr string) (Identity, error) {
 	l, err := newLink(cfg)
 	if err != nil {

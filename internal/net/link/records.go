@@ -70,14 +70,16 @@ func (l *Link) ProbeAll(ctx context.Context, addresses []string, skip ...string)
 }
 
 // Survey adds the members of this node's cluster that answer at the addresses to the [AddressBook].
-// Other nodes learn nothing about this one. It blocks until all have answered or failed, or ctx ends.
+// Other nodes learn nothing about this node. It blocks until all have answered or failed, or ctx
+// ends.
 func (l *Link) Survey(ctx context.Context, addresses []string) {
 	l.eachRecord(ctx, addresses, func(record string) { l.tryAnnounced(ctx, record, l.identify(ctx, record)) })
 }
 
-// tryAnnounced probes the address that a member announces, if it has answered at another one. That
-// other one may be a load balancer, which leads to a different member the next time. So the
-// member's own address replaces it in the [AddressBook], if the member answers there.
+// tryAnnounced probes the address that a member announces, if the member has answered at a
+// different address. The address that answered may be a load balancer, which leads to a different
+// member the next time. So the announced address replaces it in the [AddressBook], if the member
+// answers there.
 func (l *Link) tryAnnounced(ctx context.Context, record string, other Identity) {
 	if !l.isMember(other) || !other.Addr.IsValid() || other.Addr.String() == record {
 		return

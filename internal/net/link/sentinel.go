@@ -24,7 +24,7 @@ import (
 // [Verdict]. Then both sides only read, and TCP keep-alives preserve the state of NAT. A live listener
 // writes a goodbye before it closes the connection, except in [Link.Close].
 
-// Verdict is what the listener says about a sentinel. The zero value is none.
+// Verdict is what the listener says about a sentinel. The zero value means no verdict.
 type Verdict byte
 
 const (
@@ -116,7 +116,8 @@ func (s *sentinels) noteVerdict(dialler Identity, v Verdict) {
 	s.verdicts[dialler.Name] = runVerdict{dialler.Incarnation, v}
 }
 
-// noteRun forgets the verdict for another incarnation of a node. This one may need no sentinels.
+// noteRun forgets the verdict for a node if it was for another incarnation, because the new
+// incarnation may dial no sentinels.
 func (s *sentinels) noteRun(other Identity) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +147,7 @@ func (l *Link) serveSentinel(conn net.Conn, hello Hello) {
 	defer l.sentinels.remove(conn)
 
 	tracked, _ := trackedOf(conn)
-	tracked.release() // it must not keep other connections out
+	tracked.release() // a sentinel must not keep other connections out
 	if _, err := conn.Write([]byte{byte(verdict)}); err == nil && verdict.IsDirect() {
 		_, _ = readByte(conn) // the dialler sends nothing, so any result ends the sentinel
 	}
@@ -191,10 +192,10 @@ func sayGoodbye(conn net.Conn) {
 	}
 }
 
-// KeepSentinel takes over a connection that [Link.Dial] has returned for a [Sentinel]. It passes the
-// listener's verdict to opened and, if the sentinel is direct, blocks until that or ctx ends. It
-// returns nil only for a FIN without a goodbye: then the listener's process has died, or has closed
-// its link.
+// KeepSentinel takes over a connection that [Link.Dial] has returned for a [Sentinel]. It passes
+// the listener's verdict to opened and, if the sentinel is direct, blocks until the sentinel or ctx
+// ends. It returns nil only for a FIN without a goodbye: then the listener's process has died, or
+// has closed its link.
 func KeepSentinel(ctx context.Context, conn net.Conn, opened func(Verdict)) error {
 	defer HangUp(conn)
 	stop := context.AfterFunc(ctx, func() { HangUp(conn) })
@@ -223,7 +224,8 @@ func KeepSentinel(ctx context.Context, conn net.Conn, opened func(Verdict)) erro
 		return errors.New("link: the sentinel is not direct")
 	}
 
-	// This side must never write: a write could take the error of a reset, and leave EOF to the read.
+	// This side must never write: a write could consume the error of a reset, and the read would
+	// then see EOF.
 	switch _, err := readByte(conn); {
 	case err == nil:
 		return errors.New("link: the peer has ended the sentinel")

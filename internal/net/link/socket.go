@@ -11,11 +11,11 @@ import (
 	"unsafe"
 )
 
-// socket is a TCP connection that reads and writes with raw system calls. They never block, because the descriptor is
-// non-blocking, but for other system calls the Go runtime wakes its monitor thread, which then polls every 20 µs.
-// Measured gain: 12 to 15 % more writes per second, up to a quarter more lock operations, and up to a
-// third more linearizable reads. The race detector does not understand raw system calls, so it gets
-// other connections.
+// socket is a TCP connection that reads and writes with raw system calls. They never block, because
+// the descriptor is non-blocking, but for other system calls the Go runtime wakes its monitor
+// thread, which then polls every 20 µs. Measured gain: 12 to 15 % more writes per second, up to a
+// quarter more lock operations, and up to a third more linearizable reads. The race detector does
+// not understand raw system calls, so race builds use ordinary connections.
 type socket struct {
 	*net.TCPConn
 	raw syscall.RawConn
@@ -99,8 +99,9 @@ func (s *socket) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// transfer calls when, which is RawConn.Read or Write. It blocks until the transfer is done, the
-// deadline has passed, or the connection is closed.
+// transfer performs a read or write through the function when, which is RawConn.Read or
+// RawConn.Write. It blocks until the transfer is done, the deadline has passed, or the connection
+// is closed.
 func (s *socket) transfer(what string, when func(func(uintptr) bool) error, b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil

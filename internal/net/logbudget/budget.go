@@ -14,7 +14,7 @@ const PerMinute = 20
 type Budget struct {
 	mu     sync.Mutex // guards the fields below
 	since  time.Time
-	logged map[string]bool // in the minute since then
+	logged map[string]bool // messages logged in the current minute
 }
 
 // Allow reports whether the message that key identifies may be logged now, and counts it if so.

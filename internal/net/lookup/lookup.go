@@ -2,7 +2,7 @@
 //
 // While its first name server is down, the system takes 5 s for each search domain, which is longer
 // than most attempts to connect may take. Code that retries such attempts uses a [Resolver]. Code
-// that makes only one uses [Dial].
+// that makes only one attempt uses [Dial].
 package lookup
 
 import (

@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// slow is the duration from which the answer of a lookup is kept: the shortest limit of a caller.
+	// slow is the lookup duration from which the answer is kept. It equals the shortest timeout of
+	// any caller.
 	slow = time.Second
-	// maxAge is how long it is kept. The rarest caller retries once a minute.
+	// maxAge is how long an answer is kept. The rarest caller retries once a minute.
 	maxAge = 90 * time.Second
 	// headStart is how long a new lookup may take before the kept answer is used.
 	headStart = 200 * time.Millisecond
 )
 
-// Resolver finishes the lookups that its callers give up, and has the answer for their next attempt.
-// It keeps only slow answers, and uses one only while a new lookup is slow, too. So it is no cache
-// while DNS answers or fails promptly.
+// Resolver finishes the lookups that its callers give up, and keeps the answer for their next
+// attempt. It keeps only slow answers, and uses a kept answer only while a new lookup is slow, too.
+// So it caches nothing while DNS answers or fails promptly.
 //
 // The zero value is ready to use, and must be closed. It is safe for concurrent use.
 type Resolver struct {
@@ -61,7 +62,7 @@ func (r *Resolver) Resolve(ctx context.Context, host string) ([]netip.Addr, erro
 	}
 
 	q, isNew := r.start(ctx, host)
-	if !isNew { // DNS may have recovered since that one began
+	if !isNew { // DNS may have recovered since the running lookup began
 		return r.lookUp(ctx, host)
 	}
 
@@ -93,7 +94,8 @@ func (r *Resolver) Dial(ctx context.Context, address string, dial DialFunc) (net
 	return conn, err
 }
 
-// Close ends the lookups that are running, and waits for them. Later ones end with their callers.
+// Close ends the lookups that are running, and waits for them. Later lookups end when their callers
+// give up.
 func (r *Resolver) Close() {
 	r.mu.Lock()
 	r.closed = true

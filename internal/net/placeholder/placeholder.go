@@ -1,7 +1,8 @@
 // Package placeholder defines the addresses of peers whose own address another node has taken (S23).
 //
-// No machine has one (RFC 1122, RFC 6666). So a node whose entry has one finds that it has moved, also
-// with a release that does not know them. Nothing may be sent there: it would go to the default router.
+// No machine has a placeholder address (RFC 1122, RFC 6666). So a node whose entry has a
+// placeholder concludes that it has moved, even in a release that does not know placeholders.
+// Nothing may be sent to a placeholder, because it would go to the default router.
 package placeholder
 
 import (
@@ -9,8 +10,8 @@ import (
 	"net/netip"
 )
 
-// rangeOf returns the range for the family of ip. Its first address is no placeholder: a dial of 0.0.0.0
-// reaches the local machine.
+// rangeOf returns the range for the family of ip. Its first address is not a placeholder: a dial of
+// 0.0.0.0 reaches the local machine.
 func rangeOf(ip netip.Addr) netip.Prefix {
 	if ip.Unmap().Is6() {
 		return netip.PrefixFrom(netip.AddrFrom16([16]byte{1}), 112) // 100::

@@ -98,8 +98,8 @@ func IsExposed(path string) bool {
 	return err == nil && exposed(path, info)
 }
 
-// exposed reports whether others than root, this user and those it was mounted for can
-// read or replace the key in a file.
+// exposed reports whether a user can read or replace the key in a file, other than root, this user,
+// and the users for whom an orchestrator has mounted the file.
 func exposed(path string, info fs.FileInfo) bool {
 	mode := info.Mode().Perm()
 	switch {
@@ -111,9 +111,9 @@ func exposed(path string, info fs.FileInfo) bool {
 	return !safefile.ReadOnly(path)
 }
 
-// IsKeyFile reports whether there is a cluster key at path, whether or not Load accepts it. A
-// file that cannot be read for lack of permission counts as one, but not a path in a directory that
-// the process may not enter.
+// IsKeyFile reports whether there is a cluster key at path, whether or not Load accepts it. A file
+// that cannot be read for lack of permission counts as a key file. A path in a directory that the
+// process may not enter does not.
 func IsKeyFile(path string) bool {
 	text, err := read(path, func(string, fs.FileInfo) bool { return false })
 	if err != nil {

@@ -22,8 +22,9 @@ const (
 	tcpListen        = 10 // the state of a listener
 )
 
-// find asks sock_diag, whose cost does not grow with the number of sockets. A unit may forbid netlink,
-// and a kernel without the module tcp_diag finds nothing. So without an answer, find reads the tables.
+// find asks sock_diag, whose cost does not grow with the number of sockets. A systemd unit may
+// forbid netlink, and a kernel without the module tcp_diag finds nothing. So without an answer,
+// find reads the tables.
 func find(id socketID) (socket, error) {
 	if s, err := findByDiag(id); err == nil {
 		return s, nil

@@ -20,7 +20,7 @@ const namePrefix = "kith-"
 // block for as long as the disk does.
 type directory string
 
-// probe creates the directory if it is missing, and checks that it takes a file.
+// probe creates the directory if it is missing, and checks that a file can be written there.
 func (d directory) probe() error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err

@@ -23,7 +23,8 @@ type record struct {
 	Node  string    `json:"node"`
 	Path  string    `json:"path"`
 	Bytes int64     `json:"bytes"`
-	// Every lets nodes without scheduled backups notice that those with them have stopped.
+	// Every lets nodes without scheduled backups notice that the nodes which make backups have
+	// stopped.
 	Every time.Duration `json:"every_ns"`
 }
 

@@ -50,7 +50,8 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// Scheduler makes this node's share of the backups, and reports on those of the whole cluster.
+// Scheduler makes this node's share of the backups, and reports on the backups of the whole
+// cluster.
 type Scheduler struct {
 	cfg     Config
 	monitor monitor
@@ -108,8 +109,8 @@ func (s *Scheduler) fail(ctx context.Context, err error) {
 	}
 }
 
-// awaitDirectory waits until the directory takes a file. Without this check, a node that seldom
-// gets the lock would not report a directory that it cannot use.
+// awaitDirectory waits until a file can be written to the directory. Without this check, a node
+// that seldom gets the lock would not report a directory that it cannot use.
 func (s *Scheduler) awaitDirectory(ctx context.Context) {
 	probe := func(context.Context) error { return directory(s.cfg.Dir).probe() }
 	for pause := (retry.Backoff{Min: time.Second, Max: time.Minute}); ctx.Err() == nil; pause.Sleep(ctx) {
@@ -121,7 +122,7 @@ func (s *Scheduler) awaitDirectory(ctx context.Context) {
 	}
 }
 
-// remaining returns the time until the next backup is due, 0 or less if it is.
+// remaining returns the time until the next backup is due, or 0 or less if a backup is due now.
 func (s *Scheduler) remaining() time.Duration {
 	status := s.Status()
 	if status.Time.IsZero() {
@@ -130,7 +131,8 @@ func (s *Scheduler) remaining() time.Duration {
 	return min(status.Every-status.Age, time.Until(s.due))
 }
 
-// awaitDue looks at least once a minute, so that it notices a record that was deleted or restored.
+// awaitDue waits until a backup is due. It checks at least once a minute, so that it notices a
+// record that was deleted or restored.
 func (s *Scheduler) awaitDue(ctx context.Context) {
 	for wait := s.remaining(); wait > 0; wait = s.remaining() {
 		if !wakeup.Sleep(ctx, min(wait, time.Minute)) {
@@ -145,12 +147,12 @@ func (s *Scheduler) attempt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer held.Release(ctx) // it fails only with the session, which releases the lock too
+	defer held.Release(ctx) // Release fails only if the session is lost, which releases the lock too
 
 	if err := s.readDirectory(ctx); err != nil {
 		return err
 	}
-	if s.remaining() > 0 { // holding the lock implies the record of the former holder
+	if s.remaining() > 0 { // a node that holds the lock has applied the former holder's record
 		return nil
 	}
 
@@ -174,7 +176,7 @@ func (s *Scheduler) readDirectory(ctx context.Context) error {
 	latest, now, least := s.Status(), s.cfg.Now(), s.cfg.Every
 	for _, b := range all {
 		if b.Time.Equal(latest.Time) {
-			least = min(least, latest.Age) // which is right even if its clock was ahead
+			least = min(least, latest.Age) // Age is right even if the writer's clock was ahead
 		} else if !b.Time.After(now) {
 			least = min(least, now.Sub(b.Time))
 		}
@@ -186,7 +188,7 @@ func (s *Scheduler) readDirectory(ctx context.Context) error {
 // series returns the backups of this cluster in the directory.
 func (s *Scheduler) series() backups.Series {
 	// With the ID in the names, a cluster that has started empty by mistake deletes no backup of
-	// the former one.
+	// the former cluster.
 	return backups.Series{
 		Store:  directory(s.cfg.Dir),
 		Prefix: fmt.Sprintf("%s%.8s-", namePrefix, s.cfg.ClusterID()),

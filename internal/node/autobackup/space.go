@@ -11,11 +11,12 @@ import (
 const (
 	// historyBytes is what a snapshot or a backup has besides the state.
 	historyBytes = 8 << 20
-	// maxLogGrowth bounds the growth of the log between snapshots, which is otherwise the size of one.
+	// maxLogGrowth bounds the growth of the log between snapshots, which otherwise equals the size
+	// of a snapshot.
 	maxLogGrowth = 64 << 20
 	// logSlack is the unused part of the log's first and last files, and a prepared file.
 	logSlack = 40 << 20
-	// peakSnapshots are on disk at once: two stay while the next is written.
+	// peakSnapshots is the number of snapshots on disk at once: two stay while the next is written.
 	peakSnapshots = 3
 )
 

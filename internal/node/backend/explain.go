@@ -27,8 +27,8 @@ type PeerSources struct {
 	Consensus            *kithtype.ConsensusStatus
 }
 
-// Explain compares the sources for each peer: the listed ones, and others that gossip or consensus
-// know, except for observers. They are sorted by PID.
+// Explain compares the sources for each peer: the listed peers, and other nodes that gossip or
+// consensus know, except for observers. They are sorted by PID.
 func (e PeerSources) Explain() []client.PeerExplanation {
 	names := make(map[string]uint32)
 	for _, m := range e.Consensus.Members {

@@ -37,10 +37,10 @@ func (r fencedReplica) Propose(ctx context.Context, cmd *statepb.Command) (*stat
 	return r.commitBranches(ctx, txn)
 }
 
-// commitBranches commits each branch as a transaction of its own, because the state machine would
-// apply the second one after a failed fence, too. The second one is conditional on the revision of
-// the key whose condition has failed: at that revision, the condition still fails. A condition on
-// a prefix that has failed once fails for good.
+// commitBranches commits each branch as a separate transaction, because the state machine would
+// also apply the Else branch after a failed fence. The transaction for Else is conditional on the
+// revision of the key whose condition has failed: at that revision, the condition still fails. A
+// condition on a prefix that has failed once fails for good.
 func (r fencedReplica) commitBranches(ctx context.Context, txn *statepb.Txn) (*statepb.Result, error) {
 	for {
 		first, err := r.commit(ctx, &statepb.Txn{Conditions: txn.Conditions, Then: txn.Then})

@@ -8,7 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// Filter says which slots a request asks for, beside those of the client itself.
+// Filter says which slots a request asks for, in addition to the client's own slots.
 type Filter struct {
 	Name  string // Self applies only to slots with this name; "": to all of the client's
 	After uint64 // the number of slots to skip
@@ -16,7 +16,7 @@ type Filter struct {
 	Token uint64 // only the slot with this token, if not 0
 }
 
-// ownOnly asks for no slots beside those of the client.
+// ownOnly asks only for the client's own slots.
 var ownOnly = Filter{After: math.MaxUint64}
 
 // has reports whether the request asks for a slot.

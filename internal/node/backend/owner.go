@@ -8,13 +8,13 @@ import (
 
 // Owner identifies a session. The cluster knows it as the session's client.
 type Owner struct {
-	// Name is the client's ID, or the address of the connection that is the client.
+	// Name is the client's ID, or the address of the connection that identifies the client.
 	Name string
 	// Node is the agent that renews the session, "" if the client does. So each agent keeps a
 	// session of its own for a client, and a late request to one agent cannot affect what the
 	// client holds through another.
 	Node string
-	// Connection is the ID of the connection that is the client, "" for clients with an ID.
+	// Connection is the ID of the connection that identifies the client, "" for clients with an ID.
 	Connection string
 }
 
@@ -42,12 +42,12 @@ func DecodeOwner(client string) (o Owner) {
 // Requester is the client that makes a request. The zero value owns nothing.
 type Requester struct {
 	ID         string // "" if its connection identifies it
-	Session    uint64 // the only session that it means, 0 for all of its own
+	Session    uint64 // restricts the request to this session; 0 for all of the client's sessions
 	Name       string // its ID, or else its address
 	Connection string // "" if the server does not track connections
 }
 
-// owns reports whether what belongs to a session of a client is the requester's.
+// owns reports whether the given session of a client, and so its slots, belong to the requester.
 func (req Requester) owns(session uint64, client string) bool {
 	o := DecodeOwner(client)
 	switch {
@@ -61,7 +61,8 @@ func (req Requester) owns(session uint64, client string) bool {
 	return req.Connection != "" && o.Connection == req.Connection
 }
 
-// sessions returns the IDs of the requester's sessions in m. Each agent may keep one for it.
+// sessions returns the IDs of the requester's sessions in m. Each agent may keep a separate session
+// for the requester.
 func (req Requester) sessions(m *state.Machine) (ids []uint64) {
 	if req.Session != 0 {
 		return []uint64{req.Session}

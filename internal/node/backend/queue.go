@@ -82,7 +82,7 @@ func (q *Queue) Local(f Filter) (all client.Queue, err error) {
 	now := q.replica.Status().AgreedTime
 	err = q.replica.View(func(m *state.Machine) {
 		found, _ := m.Queue(q.name.Kind, q.name.Name)
-		found.Name = q.name.Name // of an empty one, too
+		found.Name = q.name.Name // also set for an empty queue
 		all = describeQueue(m, found, f.positions(m, found, q.by), q.by, now)
 	})
 	f.Apply(&all)
@@ -117,7 +117,7 @@ func (q *Queue) Watch(ctx context.Context, f Filter) iter.Seq2[client.Queue, err
 // OwnSlot is a slot of the requester, with the details that clients do not see.
 type OwnSlot struct {
 	client.Slot
-	limit uint64 // with which it was taken
+	limit uint64 // the limit with which the slot was taken
 }
 
 // Match selects slots by their token and their name in the replicated state. It must not block.
@@ -176,8 +176,8 @@ func describeQueue(m *state.Machine, found state.Queue, positions []int, by Requ
 	return q
 }
 
-// newSlot returns what clients see of a slot, and the client that the cluster knows it by. The data
-// is that of the state, not a copy.
+// newSlot returns what clients see of a slot, and the client that the cluster knows it by. The
+// slot's data is shared with the state, not copied.
 func newSlot(m *state.Machine, s *state.Slot) (slot client.Slot, owner string) {
 	bare := *s
 	bare.Data = nil

@@ -37,7 +37,7 @@ func (s State) Session(id uint64) (_ Session, found bool, err error) {
 }
 
 // FindSession returns the session of a client. The error is kith.ErrSessionEnded if there is none,
-// or if id is not 0 and the client has another one.
+// or if id is not 0 and the client has a different session.
 func (s State) FindSession(ctx context.Context, client string, id uint64) (Session, error) {
 	session, err := remote.FindSession(ctx, s.replica, client, id)
 	return newSession(session), err
@@ -112,7 +112,8 @@ func (s State) Revocations(ctx context.Context, session uint64) (all []client.Re
 	return all
 }
 
-// AttemptRange is the numbers of the attempts of one program in a session that several may share.
+// AttemptRange is the range of attempt numbers that one program uses in a session that several
+// programs may share.
 type AttemptRange struct{ First, Last uint64 }
 
 // took reports whether one of the attempts has taken the slot.
@@ -128,7 +129,8 @@ func attemptOf(s *state.Slot) string {
 
 // RevokeOthers returns nil if all slots of the client's session were taken by the caller's own
 // attempts. Otherwise other programs rely on the session, and it asks them to stop first (S13). The
-// error is then lock.ErrHeld if it has revoked a slot now, and lock.ErrRevoked if all had been.
+// error is then lock.ErrHeld if it has revoked a slot now, and lock.ErrRevoked if all slots were
+// already revoked.
 func (s State) RevokeOthers(ctx context.Context, client string, own AttemptRange) error {
 	if err := s.replica.Barrier(ctx); err != nil {
 		return err

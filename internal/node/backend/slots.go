@@ -40,7 +40,7 @@ func MatchSlot(token uint64, name string, attempt uint64) Match {
 	}
 }
 
-// Holders makes the holders of one server, which follow each queue once for all.
+// Holders creates the holders of one server. They share one watch of each queue.
 type Holders struct {
 	replica Replica
 	watches *queue.Watches
@@ -60,7 +60,8 @@ func (h Holders) Open(o Owner, ttl time.Duration) Holder {
 // Close stops following the slots. They stay until they are given up or the session ends.
 func (h Holder) Close() { h.slots.Close() }
 
-// Take takes a slot and waits until it holds. If the requester holds it already, it gets that one.
+// Take takes a slot and waits until it is granted. If the requester already holds a matching slot,
+// Take returns that slot.
 func (q *Queue) Take(ctx context.Context, h Holder, request Request) (client.Slot, kv.Revision, error) {
 	request.Kind, request.Queue = q.name.Kind, q.name.Name
 	taken, err := h.slots.Enter(ctx, request)
@@ -79,7 +80,7 @@ func (q *Queue) Take(ctx context.Context, h Holder, request Request) (client.Slo
 		if len(own) > 0 {
 			return client.Slot{}, 0, err
 		}
-		// It was released through another node, and this node has applied that only now.
+		// The slot was released through another node, and this node has applied that only now.
 		taken, err = h.slots.Enter(ctx, request)
 	}
 
@@ -140,7 +141,7 @@ func (q *Queue) LeaveOwn(ctx context.Context, match Match) (kv.Revision, error) 
 		switch {
 		case err == nil:
 			revision = left
-		case errors.Is(err, lock.ErrLost): // since it was read
+		case errors.Is(err, lock.ErrLost): // lost since it was read
 		case revision != 0: // another slot was given up
 			return 0, outcome.AtLeast(err, outcome.Unknown)
 		default:

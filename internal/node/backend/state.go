@@ -40,7 +40,8 @@ func (s State) Await(ctx context.Context, stale bool) error {
 // Keys returns the keys.
 func (s State) Keys() *kv.Store { return kv.NewStore(s.replica) }
 
-// SharedKeys returns the keys for reading. The values are those of the state: do not modify them.
+// SharedKeys returns the keys for reading. The values are shared with the state: do not modify
+// them.
 func (s State) SharedKeys() *kv.Store { return kv.NewStore(replica.SharedValues{Replica: s.replica}) }
 
 // Limits returns the limits of the cluster, with defaults in place of zeros.

@@ -10,19 +10,22 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// maxSet bounds a set, unless more nodes are expected. Further nodes would not vote, and can join.
+// maxSet limits the set of nodes that form the first peers list, unless more nodes are expected.
+// Further nodes would not vote, and can join.
 const maxSet = 5
 
 // Report describes an empty node to the others.
 type Report struct {
-	// Self is its entry. The PID may be 0, and the host is missing before its first round.
+	// Self is the node's entry for the peers list. The PID may be 0, and the host is missing before
+	// its first round.
 	Self *peers.Peer `json:"self"`
 	// Observer means that the node does not count.
 	Observer bool `json:"observer,omitempty"`
 	Expect   int  `json:"expect,omitempty"`
-	// Found has the sorted names of its last round, with its own. It is nil if an address was silent.
+	// Found has the sorted names of the nodes that this node found in its last round, including its
+	// own name. It is nil if an address was silent.
 	Found []string `json:"found,omitempty"`
-	// Set has the sorted names that it has recorded.
+	// Set has the sorted names of the set that this node has recorded.
 	Set []string `json:"set,omitempty"`
 	// PIDs maps names to PIDs, once the node has started with a list.
 	PIDs map[string]uint32 `json:"pids,omitempty"`
@@ -46,14 +49,15 @@ func SetOf(list *peers.Peers) (names []string) {
 	return names
 }
 
-// reports maps names to their reports, from a round in which every address answered. They include this
-// node's, and none of an observer.
+// reports maps names to their reports, from a round in which every address answered. It includes
+// this node's report, and no reports of observers.
 type reports map[string]Report
 
 func (r reports) names() []string { return slices.Sorted(maps.Keys(r)) }
 
-// decide returns the set that the node called self records or, if it has done so, starts with.
-// Otherwise it returns what the node waits for. It has no effects.
+// decide returns the set that the node called self should record or, if it has already recorded the
+// set, should start with. If there is no such set yet, it returns what the node waits for. It has
+// no side effects.
 func (r reports) decide(self string) (set, waits []string) {
 	own := r[self]
 	if own.Set != nil {
@@ -85,8 +89,8 @@ func unless(waits, set []string) (_, _ []string) {
 	return set, nil
 }
 
-// missing describes the nodes of a set that are absent, and those of its first n that have not
-// recorded it.
+// missing describes the nodes of a set that are absent or have recorded another set. It also
+// describes nodes among the first n that have recorded no set yet.
 func (r reports) missing(set []string, n int) (waits []string) {
 	for i, name := range set {
 		switch other, found := r[name]; {
@@ -125,8 +129,8 @@ func (r reports) objections(self string) (waits []string) {
 	return waits
 }
 
-// list returns the present entries of a set. Those without a PID get the one from the list of a node
-// that has started, else the lowest free ones.
+// list returns the present entries of a set. An entry without a PID gets its PID from the list of a
+// node that has already started, or else the lowest free PID.
 func (r reports) list(set []string) (*peers.Peers, error) {
 	list, taken := new(peers.Peers), map[uint32]bool{0: true}
 	for _, name := range set {

@@ -28,11 +28,12 @@ type Config struct {
 	Link link.Config
 	// Contacts are the addresses to join, as HOST:PORT.
 	Contacts []string
-	// Bind is kith.Config.Bind, zero for the default. Addresses are all those of the machine.
+	// Bind is kith.Config.Bind, zero for the default. Addresses lists all IP addresses of the
+	// machine.
 	Bind      netip.Addr
 	Addresses []netip.Addr
-	// Report is the first one, with the Set of an earlier run. If its entry has no host, Run finds
-	// that out.
+	// Report is the node's initial report, with the Set from an earlier run. If its entry has no
+	// host, Run determines the host.
 	Report Report
 	// Record stores a list durably. Later calls have the same names, and perhaps other addresses.
 	Record func(*peers.Peers) error
@@ -52,8 +53,8 @@ type node struct {
 	latest atomic.Pointer[Report] // never changed in place
 }
 
-// Run blocks until it has a result, and serves the control port meanwhile. It fails with the errors
-// of that port and of Record, and with the cause of ctx and what it has waited for.
+// Run blocks until it has a result, and serves the control port meanwhile. It fails if the port or
+// Record fails. If ctx ends, the error has the cause of ctx, and says what Run was waiting for.
 func Run(ctx context.Context, cfg Config) (Result, error) {
 	n := &node{Config: cfg}
 	n.latest.Store(&cfg.Report)
@@ -130,7 +131,7 @@ func (n *node) advance(found reports) (list *peers.Peers, waits []string, err er
 }
 
 // listen opens the control port, for requests to join only. A bootstrap that could probe this node
-// would take it for a rival, and wait for it.
+// would mistake it for a rival, and wait for it.
 func (n *node) listen(ctx context.Context) (port *link.Link, err error) {
 	if n.joiner, err = link.NewJoiner(n.Link, netip.AddrPort{}); err != nil {
 		return nil, err
@@ -155,7 +156,7 @@ func (n *node) listen(ctx context.Context) (port *link.Link, err error) {
 			case request.Discover:
 				return n.latest.Load().Encode()
 			}
-			reply, _ := json.Marshal(peerlist.Reject(true, "%s", excuse)) // text
+			reply, _ := json.Marshal(peerlist.Reject(true, "%s", excuse)) // text always encodes
 			return reply
 		})
 	}
@@ -168,6 +169,6 @@ func (n *node) listen(ctx context.Context) (port *link.Link, err error) {
 
 // Encode returns the answer to a peerlist.JoinRequest with Discover.
 func (r Report) Encode() []byte {
-	text, _ := json.Marshal(r) // numbers and text
+	text, _ := json.Marshal(r) // numbers and text always encode
 	return text
 }

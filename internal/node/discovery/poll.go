@@ -64,8 +64,9 @@ func (n *node) poll(ctx context.Context) (seeds []seed, exists bool) {
 	return seeds, found.Err() != nil && ctx.Err() == nil
 }
 
-// askRecord asks at one record of a contact. The name of this machine can lead to an address at which
-// a bound node does not listen, such as Debian's 127.0.1.1. The bound address then answers for it.
+// askRecord asks at one record of a contact. The name of this machine can lead to an address at
+// which a bound node does not listen, such as Debian's 127.0.1.1. askRecord then asks at the bound
+// address instead.
 func (n *node) askRecord(ctx context.Context, contact, record string) answer {
 	a := n.ask(ctx, record)
 	host, port, _ := net.SplitHostPort(contact)
@@ -78,8 +79,8 @@ func (n *node) askRecord(ctx context.Context, contact, record string) answer {
 	return bound
 }
 
-// standsForBind reports whether a host with the record ip means the bound address. Otherwise the
-// record may be that of a stopped member on this machine (S1).
+// standsForBind reports whether ip, a DNS record of host, should be treated as this node's bound
+// address. Otherwise the record may belong to a stopped member on this machine (S1).
 func (c Config) standsForBind(host string, ip netip.Addr) bool {
 	switch {
 	case !c.Bind.IsValid() || ip == c.Bind || !lookup.Needed(host):
@@ -92,7 +93,7 @@ func (c Config) standsForBind(host string, ip netip.Addr) bool {
 
 func isCalledAfter(host, node string) bool { return strings.HasPrefix(host+".", node+".") }
 
-// ask gets the report of the node at IP:PORT, unless that belongs to a cluster.
+// ask gets the report of the node at IP:PORT, unless that node belongs to a cluster.
 func (n *node) ask(ctx context.Context, addr string) answer {
 	conn, id, err := n.joiner.Dial(ctx, addr)
 	a := answer{remote: connlimit.Host(addr), node: id, err: err}
@@ -110,7 +111,7 @@ func (n *node) ask(ctx context.Context, addr string) answer {
 
 	ctx, cancel := n.Link.Late.WithTimeout(ctx, answerTimeout, late.RoundTrip)
 	defer cancel()
-	question, _ := json.Marshal(peerlist.JoinRequest{Discover: true}) // a flag
+	question, _ := json.Marshal(peerlist.JoinRequest{Discover: true}) // a flag always encodes
 	text, err := link.Exchange(ctx, conn, question)
 	if err != nil {
 		a.err = &link.PeerError{Name: id.Name, Addr: addr, Err: err}
@@ -134,7 +135,9 @@ func (s seed) failures() (waits []string) {
 	}
 
 	for _, a := range s.answers {
-		// The other family stands for this one, unless this one works and has more nodes.
+		// Ignore a failure if the other IP family has answered, and either no address of this
+		// family has answered, or the other family has at least as many addresses and all have
+		// answered.
 		family := a.remote.Is4()
 		if a.err == nil || answered[!family] > 0 && (answered[family] == 0 ||
 			answered[!family] == all[!family] && all[!family] >= all[family]) {
@@ -185,9 +188,10 @@ func ownName(seeds []seed, self link.Identity) string {
 	return ""
 }
 
-// ownAddress returns the address at which this node has reached itself, else one from which it has
-// reached others, else that of self. IPv4 comes first, and loopback does not count.
-// On several networks, a node reaches itself in each, and prefers the one that leads to others.
+// ownAddress returns the address at which this node has reached itself. Failing that, it returns an
+// address from which the node has reached others, and failing that, the address in self. It prefers
+// IPv4, and ignores loopback. A node on several networks reaches itself in each, and prefers the
+// network that leads to other nodes.
 func ownAddress(seeds []seed, self link.Identity) netip.Addr {
 	var reached, sources []netip.Addr
 	for _, s := range seeds {

@@ -2,8 +2,8 @@ package discovery
 
 import "slices"
 
-// These remedies are for setups in which nodes wait forever. A node cannot tell them from nodes that
-// have not started yet.
+// These remedies are for setups in which nodes wait forever. A node cannot distinguish such a setup
+// from peers that have not started yet.
 const (
 	remedyHealth = "DNS must list nodes before they are healthy (on Kubernetes, set publishNotReadyAddresses)"
 	remedySeeds  = "name each expected node in Config.Join (--join): one node, a load balancer, " +

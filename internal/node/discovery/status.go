@@ -22,7 +22,7 @@ const (
 type status struct {
 	log     *slog.Logger
 	expect  int
-	warning time.Time // when the next one is due
+	warning time.Time // when the next warning is due
 	found   []string
 	waits   string
 }

@@ -24,7 +24,7 @@ type condition struct {
 	name    string
 	check   func() error
 	guard   Guard[struct{}]
-	failure atomic.Pointer[string] // of the last check, nil if that passed
+	failure atomic.Pointer[string] // error text of the last check; nil if it passed
 }
 
 // Add adds check to the set, until remove is called.

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// minLateTime is how long a node must be late without a break until that is a finding.
+	// minLateTime is how long a node must be late without a break before the doctor reports it.
 	minLateTime = 5 * time.Second
 	// syncWindow is how many fsyncs the quantiles in the status cover.
 	syncWindow = 1024
@@ -17,14 +17,14 @@ const (
 	syncHops = late.RaftRound
 )
 
-// delayWatch has the history of a node's scheduling delay. The zero value is that of a punctual
-// node. It is safe for concurrent use.
+// delayWatch has the history of a node's scheduling delay. The zero value describes a node without
+// delay. It is safe for concurrent use.
 type delayWatch struct {
 	mu      sync.Mutex    // guards all fields
-	since   time.Time     // of the first late round in a row; zero after a punctual one
+	since   time.Time     // start of the current series of late rounds; zero after a punctual round
 	lasts   bool          // the late rounds cover minLateTime
-	highest time.Duration // of the delays that the quantiles of fsyncs include
-	syncs   uint64        // the number of fsyncs when that was set
+	highest time.Duration // the highest delay that the fsync quantiles include
+	syncs   uint64        // the number of fsyncs when highest was set
 	next    time.Duration // the highest delay since then
 }
 
@@ -49,7 +49,8 @@ func (w *delayWatch) update(now time.Time, delay time.Duration, syncs uint64) {
 	}
 }
 
-// lasting returns delay, which is the current one, if the node has been late for seconds, else 0.
+// lasting returns the current delay, which the caller passes in, if the node has been late for
+// minLateTime. Otherwise it returns 0.
 func (w *delayWatch) lasting(delay time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -60,7 +61,7 @@ func (w *delayWatch) lasting(delay time.Duration) time.Duration {
 }
 
 // diskTime returns the part of a quantile of fsyncs that no wait for a processor explains. Those
-// waits stay in the quantile long after the load. delay is the current one.
+// waits stay in the quantile long after the load. delay is the current scheduling delay.
 func (w *delayWatch) diskTime(quantile, delay time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -37,7 +37,7 @@ func (w *forwardWatch) unreachable() []health.UnreachableHolder {
 func (m *Monitor) watchForwarding(ctx context.Context, hasLeader bool, probes *sync.WaitGroup) {
 	missed, lasting := make(map[string][]duty.Attempt), make(map[string][]duty.Attempt) // by holder
 	for a, since := range m.Duties.Misses.All() {
-		if !hasLeader || !m.stillHolds(a) { // without a leader no duty can move, which another finding says
+		if !hasLeader || !m.stillHolds(a) { // without a leader no duty can move, and another finding reports that
 			m.Duties.Misses.Forget(a)
 			continue
 		}
@@ -75,7 +75,7 @@ func (m *Monitor) stillHolds(a duty.Attempt) bool {
 	return holder == a.Holder && member.Status == membership.StatusAlive
 }
 
-// probeHolders opens a stream to each holder. That names no duty, so no request runs.
+// probeHolders opens a stream to each holder. The stream names no duty, so no request runs.
 func (m *Monitor) probeHolders(ctx context.Context, missed map[string][]duty.Attempt) {
 	ctx, cancel := context.WithTimeout(ctx, minOutage)
 	defer cancel()

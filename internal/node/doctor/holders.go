@@ -12,8 +12,8 @@ import (
 // minSilence is how long a member must be silent to count. A new leader needs a moment to judge.
 const minSilence = 2 * time.Second
 
-// silentHolders returns the nodes that hold a slot and do not answer. The leader knows that of each
-// member. Otherwise gossip decides.
+// silentHolders returns the nodes that hold a slot and do not answer. The leader knows which
+// members answer. Other nodes rely on gossip.
 func silentHolders(machine *state.Machine, s *kithtype.ConsensusStatus, members []membership.Member) (all []health.SilentHolder) {
 	runs := make(map[string]bool, len(members))
 	for _, m := range members {

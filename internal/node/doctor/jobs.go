@@ -38,8 +38,8 @@ func (m *Monitor) watchJobs(ctx context.Context) {
 	}
 }
 
-// readJobs returns the jobs of the cluster, so that a node also notices when those that have a job
-// are gone.
+// readJobs returns the jobs of the cluster, so that a node also notices when all nodes that
+// schedule a job are gone.
 func (m *Monitor) readJobs() (jobs []health.Job) {
 	var items []state.Item
 	led := make(map[string]bool)

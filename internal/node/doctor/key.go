@@ -11,7 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/phrase"
 )
 
-// KeyRotation returns a warning if a node with this key still accepts a second one.
+// KeyRotation returns a warning if a node with this key still accepts a second key.
 func KeyRotation(key clusterkey.Key) []string {
 	if len(key.All()) < 2 {
 		return nil
@@ -48,7 +48,7 @@ func KeyFile(path string, inUse clusterkey.Key) []string {
 		"restore the file, and change the key with `kith keygen --rotate`, one step at a time", path)
 }
 
-// accepts reports whether a node with the key a accepts connections of one with the key b.
+// accepts reports whether a node with the key a accepts connections from a node with the key b.
 func accepts(a, b clusterkey.Key) bool {
 	for _, accepted := range a.All() {
 		if accepted.Fingerprint() == b.Fingerprint() {

@@ -38,7 +38,8 @@ type queueWatch struct {
 	refused uint64
 }
 
-// update adds a round, and reports whether the queue was long, or refused work, in most recent ones.
+// update adds a round, and reports whether the queue was long, or refused work, in most of the
+// recent rounds.
 func (q *queueWatch) update(long bool, refused uint64) bool {
 	q.long = q.long << 1 & (1<<loadRounds - 1)
 	if long || refused > q.refused {
@@ -75,7 +76,7 @@ func (m *Monitor) watchLoad(raft *kithtype.ConsensusStatus) {
 	}{
 		{usage.QueueWrites, false, raft.Queue.Refused}, // raft.Overloaded says whether it is long
 		{usage.QueueUploads, meter.Uploads.Waiting.Load() > 0, meter.Uploads.Refused.Load()},
-		{usage.QueueListings, meter.Listings.Waiting.Load() > 1, meter.Listings.Refused.Load()}, // one waits for its own pause
+		{usage.QueueListings, meter.Listings.Waiting.Load() > 1, meter.Listings.Refused.Load()}, // a single listing may only be waiting for its own pause
 		{usage.QueueRequests, false, meter.Requests.Refused.Load()},
 		{usage.QueueCalls, w.noteBacklog(m.Messages.Stats().Subjects), 0},
 	} {

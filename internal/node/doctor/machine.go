@@ -141,7 +141,8 @@ func readPeersFile(path string) (*peers.Peers, *health.PeersFile) {
 	return list, file
 }
 
-// isAboutAddress reports whether a warning doubts the address of a peer. One about a repeated key has no hint.
+// isAboutAddress reports whether a warning doubts the address of a peer. Warnings about a repeated
+// key have no hint, which excludes them.
 func isAboutAddress(w peers.Fault) bool {
 	return w.Index >= 0 && w.Hint != "" && slices.Contains([]string{"ip_address", "domain", "hostname"}, w.Field)
 }
@@ -169,8 +170,8 @@ func readKeyFile(files Files, needed bool) (clusterkey.Key, *health.KeyFile) {
 	return key, &health.KeyFile{Path: path, Error: phrase.Error(err), Missing: missing && secret.CheckPath(path) == nil}
 }
 
-// otherReader returns the user or group of a file, if the node may run as that instead of as the user
-// of this command. Otherwise it returns "".
+// otherReader returns the user or group of a file, if the node may run as that user or group
+// instead of as the user of this command. Otherwise it returns "".
 func (f Files) otherReader(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -255,7 +256,7 @@ func tryControlPorts(ctx context.Context, list *peers.Peers, key clusterkey.Key)
 const handshakeLimit = 12 * time.Second
 
 // lastingDelay returns the scheduling delay of the node at addr. It asks a late node again after a
-// pause, so that a short delay does not count. The error is that of the first handshake.
+// pause, so that a short delay does not count. The error comes from the first handshake.
 func lastingDelay(ctx context.Context, cfg link.Config, addr string) (time.Duration, error) {
 	ask := func() (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, handshakeLimit)

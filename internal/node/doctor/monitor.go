@@ -92,7 +92,7 @@ type Monitor struct {
 	jobs        atomic.Pointer[[]health.Job] // nil before the first reading
 }
 
-// Run keeps the facts up to date that outlast the call which found them, until ctx ends.
+// Run refreshes the facts that the monitor keeps between calls, until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()

@@ -12,11 +12,12 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-// A read through late nodes takes longer than a probe waits. While that is so, the node reads in the
-// background, and probes rely on the last read until the next one is overdue.
+// On nodes with scheduling delays, a linearizable read takes longer than a readiness probe waits.
+// While the delays last, the node reads in the background, and probes rely on the last read until
+// the next read is overdue.
 
-// confirmHops is how many scheduling delays can lie between two confirmations. A learner needs three
-// round trips for one, and the pause can end late, too.
+// confirmHops is how many scheduling delays can lie between two confirmations. A learner needs
+// three round trips for a confirmation, and the pause can end late, too.
 const confirmHops = 3*late.RoundTrip + 2
 
 // CheckReady returns the reasons why the node is not ready, or the error of ready, which waits for
@@ -47,7 +48,7 @@ func (m *Monitor) CheckReady(ctx context.Context, ready func(context.Context) er
 }
 
 // readDelay returns the highest scheduling delay on the path of a read. A pause of the process does
-// not count: after one, the node must show that it has caught up.
+// not count: after a pause, the node must show that it has caught up.
 func (m *Monitor) readDelay() time.Duration { return max(m.Late.Delay(), m.Late.Reported().Voters) }
 
 func (m *Monitor) readsAreLate() bool { return m.readDelay() >= health.LateDelay }

@@ -7,10 +7,10 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus"
 )
 
-// stuckWrites remembers that a node cannot write after its callers have given up. Otherwise a node
-// that loses large packets would be ready again as soon as it got no traffic. Voters probe their
-// links all the time; learners and observers are too many for that, and do it only after their
-// writes were stuck. The zero value reports nothing.
+// stuckWrites remembers that a node cannot write, even after the callers have given up. Otherwise a
+// node that loses large packets would be ready again as soon as it got no traffic. Voters probe
+// their links all the time; there are too many learners and observers for that, so they probe only
+// after their writes were stuck. The zero value reports nothing.
 type stuckWrites struct {
 	suspect bool // only update uses it
 	leader  atomic.Pointer[string]

@@ -14,8 +14,8 @@ import (
 const (
 	// minRecovery is how long a disk must have no slow fsync to count as recovered.
 	minRecovery = 20 * time.Second
-	// A disk that has become slow again minRelapses times must stay fast relapseFactor times as long
-	// as it did before, up to maxRecovery.
+	// After a disk has relapsed minRelapses times, it counts as recovered only once it has stayed
+	// fast relapseFactor times as long as it did before, up to maxRecovery.
 	minRelapses   = 2
 	relapseFactor = 3
 	maxRecovery   = time.Hour
@@ -30,9 +30,9 @@ type syncWatch struct {
 
 	mu             sync.Mutex // guards the fields below
 	syncs, slow    uint64     // the counters of the log in the latest round
-	slowAt, fastAt time.Time  // of the latest fsync of each kind, including probes
+	slowAt, fastAt time.Time  // times of the latest slow and fast fsync, including probes
 	probing        bool
-	relapses       []relapse // those that the quantiles still include
+	relapses       []relapse // the relapses that the quantiles still include
 }
 
 // relapse is a slow fsync on a disk that has been fast for minRecovery or longer.

@@ -24,8 +24,9 @@ const (
 	vacancyWarningPause = time.Minute
 )
 
-// vacancyWatch finds the groups and sets whose HTTP requests no leader or owner serves. Its probes show
-// that a vacancy has lasted between two requests, and end it without a further one.
+// vacancyWatch finds the groups and sets whose HTTP requests no leader or owner serves. Its probes
+// show that a vacancy has lasted between two requests, and detect its end without a further
+// request.
 type vacancyWatch struct {
 	probing atomic.Bool
 	warned  time.Time // belongs to the round that has set probing
@@ -64,7 +65,7 @@ func (m *Monitor) probeVacancies(ctx context.Context, hasLeader bool, all []duty
 	causes, vacant := make([]duty.Cause, len(all)), make([]bool, len(all))
 	var probes sync.WaitGroup
 	for i, v := range all {
-		if hasLeader && time.Since(v.Last) < vacancyProbed { // without a leader no duty can move, which another finding says
+		if hasLeader && time.Since(v.Last) < vacancyProbed { // without a leader no duty can move, and another finding reports that
 			probes.Go(func() { causes[i], vacant[i] = v.Prober.Probe(ctx, v.ID) })
 		}
 	}

@@ -26,9 +26,9 @@ const (
 	// answerDelay replaces contactDelay once a member has received the request.
 	answerDelay = 3 * time.Second
 
-	// joinTimeout is how long a new node looks for a member that adds it. That becomes busyTimeout
-	// once a member has asked for patience, and while DNS has not answered. formerTimeout applies to
-	// a node that can start with the list of its last run.
+	// joinTimeout is how long a new node looks for a member that adds it. The limit becomes
+	// busyTimeout once a member has answered that it is busy, and while DNS has not answered.
+	// formerTimeout applies to a node that can start with the list of its last run.
 	joinTimeout   = 10 * time.Second
 	busyTimeout   = time.Minute
 	formerTimeout = 2 * time.Second
@@ -37,7 +37,7 @@ const (
 	maxReported = 8
 )
 
-// verdict is what an attempt says about the next one.
+// verdict classifies the result of an attempt, and so says whether another attempt can succeed.
 type verdict int
 
 const (
@@ -58,11 +58,11 @@ type attempt struct {
 }
 
 // search asks contacts until one accepts. A silent contact never delays the others for long, and a
-// slow one keeps its chance: attempts overlap, one at a time for each address.
+// slow contact can still succeed: attempts overlap, with at most one in progress for each address.
 type search struct {
 	contacts []string // HOST:PORT
 	network  link.Network
-	// ask asks the node at one address. It calls connected when that has received the request.
+	// ask asks the node at one address. It calls connected when that node has received the request.
 	ask func(ctx context.Context, addr string, connected func()) attempt
 	log *slog.Logger
 
@@ -71,7 +71,7 @@ type search struct {
 	patience, busyPatience time.Duration
 
 	queue     []string        // still to be started in this round
-	longest   int             // that the queue has been
+	longest   int             // the greatest length that queue has had
 	running   map[string]bool // by contact
 	answering map[string]bool // the running contacts that have received the request
 	failures  map[string]attempt
@@ -256,8 +256,8 @@ func (s *search) has(v verdict) bool {
 	return false
 }
 
-// allRefuse reports whether each address has refused for good. Addresses of a name at which nothing
-// runs count too, if another one of the name has refused: localhost often has two.
+// allRefuse reports whether each address has refused for good. An address at which nothing listens
+// also counts, if another address of the same name has refused: localhost often has two addresses.
 func (s *search) allRefuse() bool {
 	refuses := func(addr string) bool { return s.failures[addr].verdict == refused }
 	mayAccept := func(addr string) bool { return !refuses(addr) && !link.Refused(s.failures[addr].err) }

@@ -11,14 +11,15 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// A node that has run before dials the members only after its request to join has ended. A peer that
-// was rebuilt meanwhile could stop waiting for them, and form a second cluster (S1). So the node
-// greets that peer while it searches.
+// A node that has run before dials the members only after its request to join has ended. A peer
+// that was rebuilt meanwhile could stop waiting for the members, and form a second cluster (S1). So
+// the node greets that peer while it searches.
 
 // maxGreeted keeps the restart of a large cluster from costing a handshake for each pair of nodes.
 const maxGreeted = 5
 
-// firstPeers returns the peers with the lowest PIDs, which form clusters, without the one called self.
+// firstPeers returns the peers with the lowest PIDs, which are the peers that bootstrap a cluster.
+// It omits the peer called self.
 func firstPeers(list *peers.Peers, self string) []*peers.Peer {
 	others := slices.DeleteFunc(list.Sorted(), func(p *peers.Peer) bool { return p.Name == self || peerlist.HasVacated(p) })
 	return others[:min(len(others), maxGreeted)]

@@ -25,7 +25,8 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 		return nil, fmt.Errorf("kith: %w", err)
 	}
 
-	// The addresses to join may lead to this port, and the expected nodes would wait for a silent one.
+	// The addresses to join may lead to this port, and the expected nodes would keep waiting while
+	// the port is silent.
 	if c.Expect > 0 && port != 0 && own == nil {
 		report := discovery.Report{Self: self.Clone(), Observer: true, Expect: c.Expect}
 		if _, err := c.Discover(ctx, discovery.Config{Contacts: addrs, Report: report}); err != nil {
@@ -52,7 +53,8 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 		return nil, fmt.Errorf("kith: the observer %s cannot join: %w", c.Name, err)
 	}
 
-	// Over loopback both nodes are on one machine, and others reach it where they reach the member.
+	// A loopback connection means that both nodes are on one machine, so other nodes can reach this
+	// node at the member's IP address.
 	addr := a.local
 	if !addr.IsValid() || addr.IsLoopback() {
 		addr = a.member.Addr.Addr()
@@ -63,7 +65,8 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 	return a.list, nil
 }
 
-// doubtTime is how long an observer prefers other peers of its list to one that knows none of them.
+// doubtTime is how long an observer prefers other peers of its list to a peer whose answer has none
+// of those peers.
 const doubtTime = 3 * time.Second
 
 // doubtUntil returns a request.doubt. A node of another cluster may have the address of a listed
@@ -83,7 +86,8 @@ func doubtUntil(end time.Time, own *peers.Peers) func(answer) error {
 	}
 }
 
-// observerName returns a name that no other observer has, on this host or on one of the same name.
+// observerName returns a name that no other observer has, on this host or on another host with the
+// same name.
 func observerName(host string) string {
 	const maxHost = 48
 
