@@ -59,9 +59,9 @@ func (c *Cluster) stopProgram(name string) error {
 	}
 }
 
-// Listen opens a TCP port for a program on the node called name. address is "host:port", of which
-// only the port counts. All nodes can use the same port, because it exists only for
-// [Cluster.Client]. The caller closes the listener.
+// Listen opens a TCP port for a program on the node called name. address is "host:port", and its
+// host is ignored. All nodes can use the same port, because the port is virtual: only
+// [Cluster.Client] can reach it. The caller closes the listener.
 func (c *Cluster) Listen(name, address string) (ln net.Listener, err error) {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {

@@ -18,12 +18,12 @@ import (
 	"github.com/kith-go/kith/replica"
 )
 
-// Options returns the options of a cluster whose nodes each run the program with replica.RunOn,
-// also after a restart. You can set further fields of the result. If you replace its Configure,
-// call the former function first.
+// Options returns the options of a cluster whose nodes each run the program with replica.RunOn, and
+// run it again after a restart. You can set further fields of the result. If you replace its
+// Configure, call the original function first.
 //
 // Options fails the test if cfg is invalid. It does not look at the files that cfg names. The nodes
-// get those settings of cfg.Node that do not depend on a machine: the timing, the tags and zone,
+// get the settings of cfg.Node that do not depend on a machine: the timing, the tags and zone,
 // Messages and Problems. No node serves cfg.API. Unless cfg.Listen is set, the servers of
 // Replica.Serve answer Cluster.Client.
 func Options(t testing.TB, cfg replica.Config, program replica.Program) kithtest.Options {
