@@ -4,21 +4,23 @@ import "time"
 
 // BackupStatus describes the scheduled backups of a cluster, as one node knows them.
 type BackupStatus struct {
-	// Every is the interval of this node or, if it makes no backups, of the one that made the last.
+	// Every is this node's backup interval. If this node makes no backups, it is the interval of the
+	// node that made the last backup.
 	Every time.Duration `json:"every_ns"`
-	// Age is the time since the last backup began. Without one, it is how long this node has waited.
+	// Age is the time since the last backup began. If there is no backup yet, it is how long this
+	// node has waited for the first.
 	Age time.Duration `json:"age_ns"`
 
 	// Time is when the last backup began, zero if there is none.
 	Time time.Time `json:"time,omitzero"`
-	// Node is the node that made it.
+	// Node is the node that made the last backup.
 	Node string `json:"node,omitempty"`
-	// Path is its file on that node.
+	// Path is the backup's file on that node.
 	Path string `json:"path,omitempty"`
-	// Bytes is its size.
+	// Bytes is the backup's size.
 	Bytes int64 `json:"bytes,omitempty"`
 
-	// Error says why the last attempt of this node failed, "" if it did not.
+	// Error says why the last attempt of this node failed, or is "" if that attempt succeeded.
 	Error string `json:"error,omitempty"`
 	// Failures counts the failed attempts of this node since it started.
 	Failures uint64 `json:"failures"`

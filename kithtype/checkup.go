@@ -59,9 +59,9 @@ type Checkup struct {
 	Locations []Location `json:"locations,omitempty"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. If the list has more than nine
-	// peers, Peers has only some of them. It has all voters and the first nine peers of the list,
-	// plus up to 16 others that are missing or unreachable. If the cluster has at most nine nodes,
-	// Peers also has the observers, at the end.
+	// peers, Peers has only some of them. It then has all voters and the first nine peers of the
+	// list, plus up to 16 others that are missing or unreachable. If the cluster has at most nine
+	// nodes, Peers also has the observers, at the end.
 	Peers []PeerCheckup `json:"peers"`
 	// Time is the node's clock at the end of the checkup.
 	Time time.Time `json:"time"`

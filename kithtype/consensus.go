@@ -19,13 +19,13 @@ type ConsensusStatus struct {
 	Term uint64 `json:"term"`
 	// Leader is the leader's name, "" if there is none.
 	Leader string `json:"leader"`
-	// RaftID identifies this node in the Raft group. A node that loses its state gets a new one.
+	// RaftID identifies this node in the Raft group. A node that loses its state gets a new ID.
 	RaftID uint64 `json:"raft_id"`
 	// Members are the members of the Raft group, sorted by Raft ID.
 	Members []ConsensusMember `json:"members"`
 	// Observer reports whether this node is an observer. An observer's RaftID is 0.
 	Observer bool `json:"observer,omitempty"`
-	// Feeder is the name of the voter that sends this observer the log, "" while none does.
+	// Feeder is the name of the voter that sends this observer the log, or "" while no voter does.
 	Feeder string `json:"feeder,omitempty"`
 	// Observers are the observers that the cluster has registered, sorted by name.
 	Observers []ConsensusObserver `json:"observers,omitempty"`
@@ -139,9 +139,9 @@ type Counts struct {
 type ConsensusObserver struct {
 	// Name is the observer's name.
 	Name string `json:"name"`
-	// Addr is its control address, IP:PORT.
+	// Addr is the observer's control address, IP:PORT.
 	Addr string `json:"addr"`
-	// MessagePort is where it receives messages, 0 if it does not.
+	// MessagePort is the observer's message port, or 0 if it receives no messages.
 	MessagePort uint16 `json:"message_port,omitzero"`
 	// Incarnation identifies this run of the observer, and changes with every start.
 	Incarnation Incarnation `json:"incarnation"`
@@ -196,7 +196,7 @@ type ConsensusMember struct {
 }
 
 // WriteQueue describes the commands that a node has accepted and not yet sent to the leader. The
-// totals begin anew when the node starts, or returns as a new member.
+// totals restart at 0 when the node starts, or returns as a new member.
 type WriteQueue struct {
 	// Waiting is the number of commands in the queue.
 	Waiting int
@@ -207,7 +207,7 @@ type WriteQueue struct {
 
 	// Sent is the total number of commands that have left the queue for the leader.
 	Sent uint64
-	// WaitTime is the total time that those have waited.
+	// WaitTime is the total time that the sent commands have waited.
 	WaitTime time.Duration
 	// Dropped is the total number of commands whose callers gave up before they were sent.
 	Dropped uint64

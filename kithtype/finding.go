@@ -4,8 +4,8 @@ package kithtype
 const (
 	// LevelOK means that all is well.
 	LevelOK = "ok"
-	// LevelNotice is a reminder or a suspicion, which fails no command and fires no alert. Only the
-	// lists named Notices have this level.
+	// LevelNotice is a reminder or a suspicion, which fails no command and fires no alert. Findings
+	// of this level appear only in fields named Notices, such as Status.Notices.
 	LevelNotice = "notice"
 	// LevelWarning means that something is about to go wrong, or works worse than it could.
 	LevelWarning = "warning"
@@ -19,19 +19,22 @@ type Finding struct {
 	Level string `json:"level"`
 	// About is what was examined, such as "clocks".
 	About string `json:"about"`
-	// Text is a sentence. If something is wrong, it has the remedy.
+	// Text is a sentence. If something is wrong, Text includes the remedy.
 	Text string `json:"text"`
 
-	// Code identifies the kind of finding, such as "no-leader", and stays the same in later releases.
-	// docs/reference/findings.md lists the codes. It and the fields below are empty for [LevelOK].
+	// Code identifies the kind of finding, such as "no-leader", and stays the same in later
+	// releases. docs/reference/findings.md lists the codes. Code and the fields below are empty for
+	// [LevelOK].
 	Code string `json:"code,omitempty"`
-	// Subject names the node, zone, set of shards or service, "" if it is about several or all.
+	// Subject names the affected node, zone, set of shards or service. It is "" if the finding is
+	// about several or all of them.
 	Subject string `json:"subject,omitempty"`
 	// Cause is the part of Text that says what is wrong.
 	Cause string `json:"cause,omitempty"`
-	// Remedy is the part of Text that says what to do, "" if there is none or Cause includes it.
+	// Remedy is the part of Text that says what to do. It is "" if there is no remedy, or if Cause
+	// includes the remedy.
 	Remedy string `json:"remedy,omitempty"`
-	// Unready reports whether it fails the readiness probe of the node that has it.
+	// Unready reports whether the finding makes its node fail the readiness probe.
 	Unready bool `json:"unready,omitempty"`
 }
 

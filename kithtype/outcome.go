@@ -8,7 +8,8 @@ import (
 type Outcome uint8
 
 const (
-	// NotDone means that the call changed nothing, and will not. It is safe to repeat it.
+	// NotDone means that the call changed nothing, and will not take effect later. It is safe to
+	// retry.
 	NotDone Outcome = iota
 	// Unknown means that the call may have taken effect, or may still do so.
 	Unknown

@@ -5,7 +5,7 @@ import "fmt"
 const (
 	// MaxZoneLen is the longest name of a zone, in bytes. Kubernetes has the same limit for labels.
 	MaxZoneLen = 63
-	// ZoneTag is the tag that names the zone of a node if nothing else does.
+	// ZoneTag is the tag that names the zone of a node if no other setting gives the node a zone.
 	ZoneTag = "zone"
 )
 
