@@ -13,11 +13,12 @@ import (
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
-// maxDescribedCounter is the length of the longest value that may be a number with some text around it.
+// maxDescribedCounter is the length of the longest value that withCounterHint examines.
 const maxDescribedCounter = 64
 
-// withCounterHint adds to the refusal of t why a key to which t adds is not a number, if it looks
-// like one. The state machine cannot say that: its results must be the same in all releases.
+// withCounterHint adds a hint to the error with which t was refused, if t adds to a key whose value
+// is almost a number, such as a number in quotes. The state machine cannot add the hint, because its
+// results must be the same in all releases.
 func (s *Store) withCounterHint(refusal error, t *Transaction) error {
 	e, ok := errors.AsType[*outcome.Error](refusal)
 	if !ok || !errors.Is(e, ErrInvalid) {
@@ -44,7 +45,7 @@ func (s *Store) withCounterHint(refusal error, t *Transaction) error {
 }
 
 // counterFault says what surrounds the number in a value, and how to avoid it. It returns "" if the
-// value is a number, or has none. It never quotes the value.
+// value is a number, or contains no number. It never quotes the value.
 func counterFault(value string) string {
 	number := strings.Trim(textfile.Trim(value), `"'`)
 	if _, err := strconv.ParseInt(number, 10, 64); err != nil || number == value {

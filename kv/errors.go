@@ -8,8 +8,8 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// Errors of this package. Calls also return those that package kith defines for all calls to the
-// cluster. kith.OutcomeOf reports whether the call took effect.
+// Errors of this package. Calls also return the errors that package kith defines for all calls to
+// the cluster. kith.OutcomeOf reports whether the call took effect.
 var (
 	// ErrNotFound is returned by Get if the key does not exist.
 	ErrNotFound = errors.New("kv: no such key")
@@ -30,7 +30,7 @@ var (
 	ErrNotEncrypted = errors.New("kv: the value is not encrypted")
 	// ErrUnknownEncryptionKey is returned for a value whose encryption key is not in the keyring.
 	ErrUnknownEncryptionKey = errors.New("kv: unknown encryption key")
-	// ErrAltered is returned for a value that was changed or cut after its encryption.
+	// ErrAltered is returned for a value that was changed or truncated after its encryption.
 	ErrAltered = errors.New("kv: the encrypted value was altered")
 )
 
@@ -40,9 +40,9 @@ type ConflictError struct {
 	Key string // or the prefix, or the event's name
 	// Wanted is the condition that did not hold.
 	Wanted Condition
-	// Actual is the revision of the key or event, 0 if it does not exist. For [IfUnchanged] it is the
-	// revision of the last change under the prefix, or 0 if the cluster remembers none but may have
-	// forgotten one.
+	// Actual is the revision of the key or event, 0 if it does not exist. For [IfUnchanged] it is
+	// the revision of the last change under the prefix, or 0 if the cluster remembers no such change
+	// but may have forgotten one.
 	Actual Revision
 }
 
@@ -72,7 +72,7 @@ type DecodeError struct {
 	Key string // without the view's prefix
 	// Revision is the revision of the value.
 	Revision Revision
-	Err      error // the codec's
+	Err      error // the codec's error
 }
 
 // Error implements error.

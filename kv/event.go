@@ -10,7 +10,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// Event is a name that nodes can fire and wait for. Events, keys, locks and groups have separate names.
+// Event is a name that nodes can fire and wait for. Events, keys, locks and groups have separate
+// namespaces.
 type Event struct {
 	store *Store
 	name  string
@@ -22,9 +23,10 @@ func (s *Store) Event(name string) *Event { return &Event{s, name} }
 // Name returns the name of the event.
 func (e *Event) Name() string { return e.name }
 
-// Fire fires the event and returns its new revision, which is higher than any before. The only condition that it
-// takes is IfRevision, with the revision at which the event was last fired; [Condition.Of] may name only the
-// event. All conditions must hold. It blocks and fails as [Store.Set] does.
+// Fire fires the event and returns its new revision, which is higher than all earlier revisions. The
+// only condition that Fire accepts is IfRevision, with the revision at which the event was last
+// fired; [Condition.Of] may name only the event. All conditions must hold. It blocks and fails as
+// [Store.Set] does.
 func (e *Event) Fire(ctx context.Context, conditions ...Condition) (Revision, error) {
 	const op = "fire"
 	fire := &statepb.Fire{Name: e.name}
@@ -87,9 +89,10 @@ func (e *Event) Revision(ctx context.Context) (fired Revision, err error) {
 	return fired, outcome.With(op, e.name, err, outcome.NotDone)
 }
 
-// Wait waits until the event is fired after the given revision, and returns the revision at which it was last fired.
-// It returns at once if that has happened already: pass the result of the last call, and you miss nothing, although
-// several fires may appear as one. It blocks until then or until ctx or the node ends.
+// Wait waits until the event is fired after the given revision, and returns the revision at which it
+// was last fired. It returns at once if that has already happened. If you pass the result of the
+// previous call, you miss nothing, although several fires may appear as one. Wait also returns when
+// ctx or the node ends.
 func (e *Event) Wait(ctx context.Context, after Revision) (Revision, error) {
 	return e.store.await(ctx, "wait for event", e.name, after, func(m *state.Machine, _ bool) (Revision, bool) {
 		fired := Revision(m.Event(e.name))
@@ -99,8 +102,8 @@ func (e *Event) Wait(ctx context.Context, after Revision) (Revision, error) {
 
 // WaitChange waits until the key, lock, group or event with this name has changed since the given
 // revision. It returns the revision of the last change, or 0 if the cluster has forgotten it. It
-// returns at once if nothing with this name is at the given revision. If the revision is 0, it
-// waits for the next change. It may return without a change, but misses none.
+// returns at once if nothing with this name is at the given revision. If the revision is 0, it waits
+// for the next change. It may return without a change, but never misses a change.
 //
 // It blocks as Get does at first, and then until the change or until ctx or the node ends.
 func (s *Store) WaitChange(ctx context.Context, name string, at Revision) (Revision, error) {

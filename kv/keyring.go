@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// An encrypted value is stored data:
+// An encrypted value is stored in this format:
 //
 //	marker (3) | version (1) | key ID (8) | salt (16) | nonce (12) | ciphertext | tag (16)
 //
@@ -35,16 +35,17 @@ const (
 	encryptionKeySize = 32
 )
 
-// Keyring has the keys with which [Encrypted] encrypts and decrypts values. Use [NewKeyring] to
+// Keyring holds the keys with which [Encrypted] encrypts and decrypts values. Use [NewKeyring] to
 // create one. It does not change, and is safe for concurrent use.
 type Keyring struct {
-	keys []*encryptionKey // the first one encrypts; pointers, so that no format verb prints them
+	keys []*encryptionKey // the first key encrypts; they are pointers so that fmt cannot print the keys
 }
 
 type encryptionKey struct{ id, secret []byte }
 
 // NewKeyring returns a keyring whose first key encrypts, and all of whose keys decrypt. Each key
-// must be 32 random bytes, not a password; otherwise the error matches ErrInvalid. It copies them.
+// must be 32 random bytes, not a password; otherwise the error matches ErrInvalid. NewKeyring copies
+// the keys.
 func NewKeyring(keys ...[]byte) (*Keyring, error) {
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("%w: a keyring needs at least one encryption key", ErrInvalid)
@@ -78,7 +79,7 @@ func (k *Keyring) String() string {
 	return strings.Join(ids, ", ")
 }
 
-// check returns an error for a keyring that NewKeyring has not returned.
+// check returns an error if the keyring was not created by NewKeyring.
 func (k *Keyring) check() error {
 	if k == nil || len(k.keys) == 0 {
 		return fmt.Errorf("%w: the keyring is empty: create it with kv.NewKeyring", ErrInvalid)
@@ -106,7 +107,8 @@ func (k *Keyring) encrypt(plain []byte) ([]byte, error) {
 	return aead.Seal(bytes.Clone(header), nil, plain, header), nil
 }
 
-// decrypt returns the content of an encrypted value, and whether it has the first key.
+// decrypt returns the content of an encrypted value, and whether the value was encrypted with the
+// first key.
 func (k *Keyring) decrypt(value []byte) (plain []byte, current bool, err error) {
 	if err := k.check(); err != nil {
 		return nil, false, err

@@ -11,7 +11,7 @@ const (
 	// MaxPage is the maximum number of entries in a page.
 	MaxPage = 1000
 
-	maxPageBytes = 4 << 20 // of values; the entry that exceeds it is the last one
+	maxPageBytes = 4 << 20 // limits the values of a page; the entry that exceeds it ends the page
 )
 
 // Page is a part of the keys with a prefix, as they were at one moment.
@@ -44,10 +44,10 @@ func newListing(prefix string, options []ListOption) (listing, error) {
 	return l, cmp.Or(checkText("list", prefix, prefix), checkText("list", prefix, l.delimiter))
 }
 
-// Limit limits the number of entries, to at least 1.
+// Limit limits the number of entries. A limit below 1 counts as 1.
 func Limit(n int) ListOption { return func(l *listing) { l.limit = max(n, 1) } }
 
-// After skips the keys up to and including this one, which need not exist.
+// After skips the keys up to and including the given key, which need not exist.
 func After(key string) ListOption { return func(l *listing) { l.after = key } }
 
 // KeysOnly omits the values.
@@ -72,9 +72,9 @@ func (s *Store) List(ctx context.Context, prefix string, options ...ListOption) 
 	return snapshot.List(prefix, options...)
 }
 
-// All returns all keys that begin with prefix, in order, as they were at one moment after the call. It
-// blocks as Get does before the first one. An error is the last element. During the loop the node keeps these
-// entries in memory, also those that have been replaced since.
+// All returns all keys that begin with prefix, in order, as they were at one moment after the call.
+// It blocks as Get does before it yields the first key. An error is the last element. During the
+// loop the node keeps these entries in memory, including entries that have been replaced since.
 func (s *Store) All(ctx context.Context, prefix string, options ...ListOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		snapshot, err := s.snapshot(ctx, "list", prefix)

@@ -16,23 +16,23 @@ import (
 type FollowOptions[T any] struct {
 	// Default is the value while the key does not exist. It is not validated.
 	Default T
-	// StartWithDefault makes Follow succeed although the first value is rejected. Default is then the
-	// value until the key is corrected. Set it if the program is better off with its defaults than
-	// not running: otherwise one bad write keeps every new replica from starting.
+	// StartWithDefault makes Follow succeed although the first value is rejected. Default is then
+	// the value until the key is corrected. Set it if running with the defaults is better than not
+	// running at all. Without it, one bad write keeps every new replica from starting.
 	StartWithDefault bool
-	// Validate checks a decoded value. One that it rejects counts as a value that cannot be
+	// Validate checks a decoded value. A rejected value is treated like a value that cannot be
 	// decoded.
 	Validate func(T) error
-	// OnChange is called with the first value before Follow returns, and then with each new one.
-	// [Live.Get] already returns it.
+	// OnChange is called with the first value before Follow returns, and then with each new value.
+	// By then, [Live.Get] already returns that value.
 	OnChange func(T)
 	// OnError is called with a *DecodeError for each value that is rejected, unless Follow returns
 	// that error.
 	OnError func(error)
 }
 
-// Live is the value of a key that keeps itself current. [View.Follow] returns one. It is safe for
-// concurrent use.
+// Live holds the value of a key, and keeps it up to date. [View.Follow] returns a Live. It is safe
+// for concurrent use.
 type Live[T any] struct {
 	view    *View[T]
 	name    string // with the prefix
@@ -46,18 +46,19 @@ type Live[T any] struct {
 // liveState is never modified.
 type liveState[T any] struct {
 	value    T
-	revision Revision // of value
-	seen     Revision // of the key, whose value may have been rejected
+	revision Revision // the revision of value
+	seen     Revision // the key's latest revision, whose value may have been rejected
 	err      error
 }
 
 // Follow reads the key and keeps its value current in the background, until [Live.Close] is called
-// or the node ends. It is meant for configuration: a value that cannot be decoded, or that
-// Validate rejects, does not replace the last good one. While the key has such a value, it is among
-// the problems in the node's status, with the text of the error.
+// or the node ends. It is meant for configuration: a value that cannot be decoded, or that Validate
+// rejects, does not replace the last good value. While the key has such a value, the node's status
+// shows a problem with the text of the error.
 //
-// Follow blocks and fails as Get does; ctx bounds only that. A missing key is not an error. If the
-// first value is rejected, the error contains a *DecodeError, unless StartWithDefault is set.
+// Follow blocks and fails as Get does; ctx bounds only the first read. A missing key is not an
+// error. If the first value is rejected, the error contains a *DecodeError, unless StartWithDefault
+// is set.
 func (v *View[T]) Follow(ctx context.Context, key string, options FollowOptions[T]) (*Live[T], error) {
 	l := &Live[T]{view: v, name: v.prefix + key, options: options}
 	first, err := v.store.Get(ctx, l.name)
@@ -78,7 +79,8 @@ func (v *View[T]) Follow(ctx context.Context, key string, options FollowOptions[
 	return l, nil
 }
 
-// start makes the first value current, or the default in its place, or returns why it is rejected.
+// start makes the first value current. If that value is rejected, start returns the reason or, with
+// StartWithDefault, uses the default.
 func (l *Live[T]) start(first Entry) error {
 	err := l.apply(first)
 	if err == nil || !l.options.StartWithDefault {
@@ -116,8 +118,8 @@ func (l *Live[T]) Get() T { return l.state.Load().value }
 // Revision returns the revision of the value that Get returns, 0 for the default.
 func (l *Live[T]) Revision() Revision { return l.state.Load().revision }
 
-// Err returns why Get does not return the key's value: an error that contains a *DecodeError while
-// that value is rejected, or the cause if the node has ended. Otherwise it returns nil.
+// Err says why Get does not return the key's value. While that value is rejected, the error contains
+// a *DecodeError. If the node has ended, Err returns the cause. Otherwise it returns nil.
 func (l *Live[T]) Err() error { return l.state.Load().err }
 
 // Close stops following the key, and waits for a running call of the options' functions. Get keeps

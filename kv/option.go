@@ -1,7 +1,8 @@
 package kv
 
-// The method of an option returns the option itself. So a pointer to an option, and a struct that
-// embeds one or its interface, return the Condition, Lifetime or Bound.
+// Each of these methods returns its receiver. Go promotes the method to a pointer to an option, and
+// to a struct that embeds an option or its interface. So calling the method always yields the plain
+// Condition, Lifetime or Bound.
 
 func (c Condition) setOption() SetOption { return c }
 func (l Lifetime) setOption() SetOption  { return l }
@@ -16,6 +17,6 @@ func resolveOption[O any](option O, method func(O) O) (resolved O) {
 	if any(option) == nil {
 		return option
 	}
-	defer func() { _ = recover() }() // only nil on the way makes the method panic
+	defer func() { _ = recover() }() // the method panics only if it reaches a nil pointer or interface
 	return method(option)
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// Snapshot is all keys as they were at one revision. [Store.Snapshot] returns one. Its methods read
-// memory and do not block, also after the node has ended. It is safe for concurrent use.
+// Snapshot is a view of all keys as they were at one revision. Get it from [Store.Snapshot]. Its
+// methods read memory and do not block, even after the node has ended. It is safe for concurrent
+// use.
 //
 // A snapshot shares memory with the node, and needs no Close. While it is reachable, it keeps every
-// key and value of its revision in memory, also those that were replaced or deleted since, whatever
-// their prefix. That is at most one more copy of the keys, which the quota does not count.
+// key and value of its revision in memory, including those that were replaced or deleted since,
+// whatever their prefix. That is at most one more copy of the keys, which the quota does not count.
 type Snapshot struct {
 	store *Store
 	keys  state.FrozenKeys
@@ -23,8 +24,8 @@ type Snapshot struct {
 }
 
 // Snapshot returns the keys as they are now, for several reads at one revision. It copies nothing,
-// so its cost does not depend on the number of keys. It blocks and fails as Get does, and contains
-// every write that was acknowledged before the call, unless the store is stale.
+// so its cost does not depend on the number of keys. It blocks and fails as Get does, and the
+// snapshot contains every write that was acknowledged before the call, unless the store is stale.
 func (s *Store) Snapshot(ctx context.Context) (*Snapshot, error) {
 	return s.snapshot(ctx, "snapshot", "")
 }
@@ -100,8 +101,9 @@ func (s *Snapshot) All(prefix string, options ...ListOption) iter.Seq2[Entry, er
 	}
 }
 
-// copiedKeys is how many keys at the start of a listing are copied. A shared key keeps all names of
-// its page in memory, which is out of proportion for a short listing. A long one returns most of them.
+// copiedKeys is how many keys at the start of a listing are copied. The other keys share their
+// memory with the state, so each keeps a whole page of names alive. That would be wasteful for a
+// short listing, whereas a long listing returns most of those names anyway.
 const copiedKeys = 16
 
 // entries returns the entries of a listing, without regard to its limit.

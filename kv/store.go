@@ -46,16 +46,16 @@ type Store struct {
 	replica replica.Replica
 	stale   bool             // reads do not ask the cluster
 	restart *replica.CatchUp // stale reads wait for it after a restart; may be nil
-	turns   *turns           // of Update; shared with the result of Stale
+	turns   *turns           // coordinates calls of Update; shared with the result of Stale
 }
 
-// NewStore is not for programs, which call kith's Node.KV. It returns the keys of a node's replica,
-// which has an internal type.
+// NewStore returns the store of a node's replica. The replica has an internal type, so programs call
+// kith's Node.KV instead.
 func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(turns)} }
 
-// Stale returns a store that reads this node's own copy of the keys, without asking the cluster.
-// The copy is usually up to date, but can be old on a node that is cut off. It never goes back
-// while the node runs. Writes work as in any other store.
+// Stale returns a store that reads this node's own copy of the keys, without asking the cluster. The
+// copy is usually up to date, but can be old on a node that is cut off. It never reverts to an older
+// state while the node runs. Writes work as in any other store.
 //
 // Stale reads block only after a restart, until the node has applied its own log or their context
 // ends. They then wait for the changes that the node has missed, but no longer than until 300 ms

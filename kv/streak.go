@@ -8,25 +8,26 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// The leader learns of each change first. If it has many contenders, one of them always writes before
-// another node can. So a node that keeps winning leaves a gap, in which it begins no attempt.
+// The Raft leader learns of each change first. If many callers on the leader update one key, one of
+// them always writes before another node can. So a node that keeps winning leaves a gap: a time in
+// which it begins no attempt.
 
 const (
-	// gapRounds is the length of a gap. A follower's round takes two of the leader's, and may have
-	// just begun.
+	// gapRounds is the length of a gap, in rounds of this node. A follower's round takes as long as
+	// two rounds on the leader, and may have just begun.
 	gapRounds = 3
-	// A gap is due after minStreak times its length. That doubles up to maxStreak while no other node
-	// uses the gaps.
+	// A gap is due when the streak has lasted minStreak times as long as a gap. The factor doubles
+	// with each gap that no other node uses, up to maxStreak.
 	minStreak, maxStreak = 4, 32
 )
 
 // streak is a series of updates of a key by this node, without another write between them.
 type streak struct {
-	revision Revision // of the latest update
-	length   int      // in gaps; 0 before the first update
+	revision Revision // the revision of the latest update
+	length   int      // the time until the next gap, as a multiple of a gap; 0 before the first update
 
 	since   time.Time // the first update, or the end of the latest gap
-	fastest pace      // since then; any other can include an outage
+	fastest pace      // the shortest times since then; longer times can include an outage
 }
 
 // extend adds an update from one revision to another. It returns the gap that is due, or 0.
@@ -56,8 +57,8 @@ func (c contender) won(from, to Revision, p pace) {
 	}
 }
 
-// awaitGap reports whether the node leaves a gap. If so, it blocks until that is over or ctx ends, and
-// a random time longer, so that the contenders do not continue in lockstep.
+// awaitGap reports whether the node is in a gap. If so, it blocks until the gap is over or ctx ends.
+// It adds a random delay, so that the contenders do not continue in lockstep.
 func (c contender) awaitGap(ctx context.Context) bool {
 	c.turns.mu.Lock()
 	rest := time.Until(c.key.gapEnd)

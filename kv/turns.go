@@ -12,21 +12,23 @@ import (
 )
 
 // Of all attempts that have read the same revision of a key, only one can succeed. So the first
-// caller of a node to read a revision has the turn. The others skip their attempts, and read again
-// at random times after these would have failed. In a tie, the oldest caller goes first.
+// caller on a node that reads a revision gets the turn to write. The other callers skip their
+// attempts. They read again at random times after their attempts would have failed. In a tie, the
+// oldest caller goes first.
 //
-// They do not form a queue, because nodes compete by timing alone. If the next caller began at once,
-// the leader would leave no gap for the writes of other nodes. If it began with a read, a node would
-// make fewer updates, and lose more often against the others.
+// The callers do not form a queue, because nodes compete by timing alone. If the next caller began
+// at once, the Raft leader would leave no gap for the writes of other nodes. If it began with a
+// read, a node would make fewer updates, and lose more often against other nodes.
 //
 // Turns only save attempts. The condition of each write keeps updates correct.
 
 const (
-	// fewContenders is how many compete without turns. They waste few attempts, and any change of
-	// their timing would favor some nodes.
+	// fewContenders is the largest number of callers that compete without turns. That many callers
+	// waste only a few attempts, and any change of their timing would favor some nodes.
 	fewContenders = 8
-	// contendersPerRound is the number for which a pause can grow by one round. At most twice as
-	// many then read in an average round, which is enough for one to see the next revision soon.
+	// The longest pause grows by one round for every contendersPerRound contenders. In an average
+	// round, at most twice that many contenders then read the key. That is enough for one of them to
+	// see the next revision soon.
 	contendersPerRound = 8
 	// timerResolution is about the shortest time for which an idle process can sleep.
 	timerResolution = time.Millisecond
@@ -63,8 +65,8 @@ type turn struct {
 // pace is how long a caller's last read and attempt took. Together they are a round.
 type pace struct{ read, attempt time.Duration }
 
-// round estimates the time of the next round, given that of another attempt. It uses the shorter
-// times, because any of them can include an outage.
+// round estimates the time of the next round, given the duration of another caller's attempt. It
+// uses the shorter times, because any measured time can include an outage.
 func (p pace) round(other time.Duration) time.Duration {
 	attempt := min(p.attempt, other)
 	return min(p.read, attempt) + attempt
@@ -103,8 +105,9 @@ func (c contender) leave() {
 	}
 }
 
-// letOldestRun is called after a read. Concurrent reads end together and tend to keep their order,
-// so without it a few loops could win every round.
+// letOldestRun yields the processor after a read, unless this contender is the oldest or there are
+// only few contenders. Concurrent reads end together and tend to keep their order, so a few callers
+// could otherwise win every round.
 func (c contender) letOldestRun() {
 	c.turns.mu.Lock()
 	yields := c.key.contenders.Len() > fewContenders && c.key.contenders.Front() != c.position
@@ -115,7 +118,8 @@ func (c contender) letOldestRun() {
 	}
 }
 
-// take returns the turn for the revision. If own is true, the caller has it and must end it.
+// take returns the turn for the revision. If own is true, the turn is the caller's, and the caller
+// must end it.
 func (c contender) take(revision Revision) (t *turn, own bool) {
 	c.letOldestRun()
 
@@ -129,11 +133,12 @@ func (c contender) take(revision Revision) (t *turn, own bool) {
 	return c.key.current, true
 }
 
-// skip waits for another contender's turn, and reports whether that has made an attempt pointless.
-// In this case it blocks until it is time to read the key again, or until ctx ends.
+// skip waits for another contender's turn, and reports whether the key has changed in that turn,
+// which makes this caller's attempt pointless. In that case skip blocks until it is time to read the
+// key again, or until ctx ends.
 //
-// The other one's function may block, even on this caller. So skip gives up if the turn takes much
-// longer than this caller's last attempt.
+// The other contender's function may block, and may even wait for this caller. So skip gives up if
+// the turn takes much longer than this caller's last attempt.
 func (c contender) skip(ctx context.Context, other *turn, own pace) bool {
 	behind := time.Since(other.began)
 	select {
@@ -163,7 +168,8 @@ func (c contender) end(t *turn, replaced bool) {
 }
 
 // pause waits for the rest of a skipped attempt, and for a random time that grows with the number of
-// contenders. Reads in lockstep would always lose to the same node. It returns early if ctx ends.
+// contenders. Without the random time, the contenders would read in lockstep and always lose to the
+// same node. pause returns early if ctx ends.
 func (c contender) pause(ctx context.Context, rest, round time.Duration) {
 	c.turns.mu.Lock()
 	contenders := c.key.contenders.Len()
@@ -180,8 +186,9 @@ func (c contender) pause(ctx context.Context, rest, round time.Duration) {
 	}
 }
 
-// failed ends two pauses. The other updates may fail for the same reason, such as a counter at its
-// limit, and then learn that in a logarithmic number of rounds.
+// failed wakes two pausing contenders after an update has failed. Their updates may fail for the
+// same reason, such as a counter at its limit, and each of them then wakes two more. So all
+// contenders learn of the failure in a logarithmic number of rounds.
 func (c contender) failed() {
 	for range 2 {
 		wakeup.Signal(c.key.wake)

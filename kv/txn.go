@@ -28,7 +28,7 @@ type Transaction struct {
 type Op struct {
 	encoded   *statepb.Op
 	ephemeral bool
-	err       error // Commit returns it
+	err       error // why the operation is invalid; Commit returns it
 }
 
 // OpSet writes a key.
@@ -103,7 +103,7 @@ type TxnResult struct {
 	// Succeeded is true if all conditions held and the operations of Then were executed. If it is false,
 	// the operations of Else were executed.
 	Succeeded bool
-	// Revision is the revision of the change, or the cluster's current one if nothing changed.
+	// Revision is the revision of the change, or the cluster's current revision if nothing changed.
 	Revision Revision
 	// Results has one element for each operation that was executed.
 	Results []OpResult
@@ -113,7 +113,8 @@ type TxnResult struct {
 
 // FailedCondition is a condition of a transaction that did not hold.
 type FailedCondition struct {
-	// Index is its position among all that were passed to [Transaction.If], from 0.
+	// Index is the condition's position among all conditions passed to [Transaction.If], starting at
+	// 0.
 	Index int
 	// Condition is the condition itself.
 	Condition Condition

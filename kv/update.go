@@ -118,7 +118,8 @@ func (u *update) attempt(ctx context.Context, old Entry) (Revision, error) {
 	return revision, err
 }
 
-// write is Set with the caller's options. Unless they have a lifetime, the key keeps that of old.
+// write is Set with the caller's options. Unless the options include a lifetime, the key keeps the
+// lifetime of the entry old.
 func (u *update) write(ctx context.Context, old Entry, value []byte, unchanged Condition) (Revision, error) {
 	const what = "set"
 	op, conditions := newSet(u.key, value, append([]SetOption{unchanged}, u.options...))

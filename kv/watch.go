@@ -42,7 +42,7 @@ type Change struct {
 	// Kind says what has happened.
 	Kind Kind
 	// Entry is the key's new state if the kind is Written. Deleted and Expired set only its Key and
-	// Revision, Resync and Synced only its Revision.
+	// Revision, and Resync and Synced set only its Revision.
 	Entry
 	// Previous is the key's revision before the change, 0 if it did not exist. For Resync it is the
 	// revision up to which the stream is complete.
@@ -71,9 +71,10 @@ const maxChanges = 256
 // While the reader is reading the current state, the node keeps that state in memory, including
 // values that have been replaced since.
 //
-// Watch blocks as Get does at first. From then on it reads this node's copy, also while there is no majority.
-// If the node loses its state or is removed, the stream waits, and continues when the node is a member again.
-// The stream ends when ctx ends; if the node ends, or the watch cannot begin, an error is the last element.
+// Watch blocks as Get does at first. From then on it reads this node's copy, even while there is no
+// majority. If the node loses its state or is removed, the stream waits, and continues when the node
+// is a member again. The stream ends when ctx ends; if the node ends, or the watch cannot begin, an
+// error is the last element.
 func (s *Store) Watch(ctx context.Context, prefix string, after Revision) iter.Seq2[Change, error] {
 	return s.watch(ctx, prefix, false, after)
 }
@@ -106,7 +107,7 @@ type watcher struct {
 // errStopped means that the reader has ended the watch.
 var errStopped = errors.New("kv: the reader stopped")
 
-// run returns why the stream ends.
+// run sends changes until the stream ends, and returns the reason.
 func (w *watcher) run() error {
 	// Use Subscribe even for a single key. Only Subscribe reports the revision of a change, which
 	// lets the watcher of a rarely changed key skip ahead without a Resync.
