@@ -27,11 +27,12 @@ type cursor struct {
 	end    func()        // ends the stream; does not block
 
 	subscriptions []subscription  // one for each topic
-	behind        []*subscription // those that are not caught up, sorted by next; guarded by ring.mu
+	behind        []*subscription // the subscriptions that are not caught up, sorted by next; guarded by ring.mu
 }
 
-// attach adds the cursor to its ring, and returns its position. That is after if the ring has this
-// position, and otherwise the head. It reports false if the ring is closed.
+// attach adds the cursor to its ring, and returns its position. The cursor starts at the position
+// after if the ring covers that position, and otherwise at the ring's head. attach reports false if
+// the ring is closed.
 func (c *cursor) attach(after position) (position, bool) {
 	c.subscriptions = make([]subscription, len(c.topics))
 
@@ -77,8 +78,8 @@ func (c *cursor) detach() {
 	}
 }
 
-// seek moves s, which is not in c.behind, to its topic's first entry with at least this number. It
-// needs the ring's mutex.
+// seek moves s to the first entry of its topic that has at least this number. s must not be in
+// c.behind. The caller must hold the ring's mutex.
 func (c *cursor) seek(s *subscription, number int64) {
 	numbers := c.ring.numbers[s.topic]
 	if len(numbers) == 0 || numbers[len(numbers)-1] < number {
@@ -92,9 +93,9 @@ func (c *cursor) seek(s *subscription, number int64) {
 	c.behind = slices.Insert(c.behind, at, s)
 }
 
-// read fills the capacity of the empty batch with the next entries that have the cursor's topics. It
-// also returns the position that the cursor has reached. It reports false if the ring has dropped
-// an entry that the cursor had not read.
+// read appends the next entries with the cursor's topics to batch, up to its capacity. batch must be
+// empty. It also returns the position that the cursor has reached. It reports false if the ring has
+// dropped an entry that the cursor had not read.
 func (c *cursor) read(batch []*entry) (_ []*entry, reached position, ok bool) {
 	r := c.ring
 	r.mu.Lock()

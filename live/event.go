@@ -25,7 +25,7 @@ const (
 	heartbeatEvent = "heartbeat"
 )
 
-// reservedNames also has the two events that an EventSource fires by itself.
+// reservedNames also includes "open" and "error", which an EventSource fires by itself.
 var reservedNames = []string{reloadEvent, deniedEvent, heartbeatEvent, "open", "error"}
 
 // Event is a message for browsers.
@@ -42,7 +42,7 @@ type Event struct {
 	Data string
 }
 
-// errNUL is the error for data that browsers would not get alike.
+// errNUL is the error for data with a NUL, which Firefox drops.
 var errNUL = errors.New("its data has a NUL, which Firefox drops: encode the data, for example in JSON")
 
 // check returns why e is invalid. The error quotes no topic or data, which may be private.

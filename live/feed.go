@@ -22,8 +22,8 @@ const (
 	maxRetryDelay = time.Second
 )
 
-// feed keeps this replica's ring up to date, and tells streams when it is. It is safe for
-// concurrent use.
+// feed keeps this replica's ring up to date, and lets streams wait until the ring is up to date. It
+// is safe for concurrent use.
 type feed struct {
 	node    *kith.Node
 	key     string
@@ -31,8 +31,8 @@ type feed struct {
 	reports *reporter
 
 	mu       sync.Mutex
-	ring     *ring         // nil until a follower has one
-	revision kv.Revision   // of the last write that ring covers
+	ring     *ring         // nil until a follower has created a ring
+	revision kv.Revision   // the revision of the last write that ring covers
 	changed  chan struct{} // closed when ring or revision changes; nil while no call waits
 }
 
@@ -45,7 +45,7 @@ func (f *feed) run(ctx context.Context) {
 	backoff := retry.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
 	for hadRing := false; ; {
 		w := &follower{feed: f}
-		if hadRing { // the first ring reaches back to before the hub's first request
+		if hadRing { // Disconnects may have been lost between two rings; the first ring misses none
 			w.unseenDisconnect = time.Now()
 		}
 		err := w.run(ctx)
@@ -64,7 +64,8 @@ func (f *feed) run(ctx context.Context) {
 	}
 }
 
-// isFault reports whether err has another cause than a stop of the node, whose context is ctx.
+// isFault reports whether err is a real failure, and not caused by a stop of the node. ctx is the
+// node's context.
 func isFault(ctx context.Context, err error) bool {
 	return err != nil && ctx.Err() == nil && !errors.Is(err, kith.ErrClosed)
 }
@@ -85,7 +86,7 @@ func (f *feed) update(r *ring, revision kv.Revision) {
 }
 
 // probe ends the streams whenever this replica cannot show that it is up to date. Otherwise the
-// browsers of a replica that is cut off would wait in silence, instead of moving to another one.
+// browsers of a replica that is cut off would wait in silence, instead of moving to another replica.
 func (f *feed) probe(ctx context.Context) {
 	for wakeup.Sleep(ctx, probeInterval) {
 		f.mu.Lock()
@@ -118,7 +119,8 @@ func (f *feed) sync(ctx context.Context) (*ring, error) {
 			return f.await(ctx, latest.Revision)
 		}
 
-		// The follower creates a missing key, and a burst of calls is no reason to end streams.
+		// Retry these errors: the follower creates a missing key, and an overload from a burst of
+		// calls is no reason to end streams.
 		temporary := errors.Is(err, kv.ErrNotFound) || errors.Is(err, kith.ErrOverloaded)
 		if !temporary || !backoff.Sleep(ctx) {
 			return nil, err

@@ -8,24 +8,25 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// maxLookBack is how many revisions before the latest event a follower searches for earlier ones.
+// maxLookBack is how many revisions before the latest event a follower searches for earlier events.
 const maxLookBack = 4 * ringEntries
 
 // follower fills the feed's ring from one watch of the hub's key. Each change names the key's
-// previous revision, so a gap shows exactly.
+// previous revision, so the follower detects every gap.
 type follower struct {
 	feed *feed
-	// unseenDisconnect is the latest time at which a Disconnect before the ring may have arrived.
+	// unseenDisconnect is the latest time at which a Disconnect that is not in the ring may have
+	// arrived.
 	unseenDisconnect time.Time
 
 	cluster  string
-	initial  kv.Revision // of the key when the follower began; changes up to it are history
+	initial  kv.Revision // the key's revision when the follower began; changes up to it are history
 	ring     *ring       // nil until the first write
-	revision kv.Revision // of the last write that ring covers
+	revision kv.Revision // the revision of the last write that ring covers
 }
 
-// run replays the key's history, and then follows it. It returns nil if a new follower has to
-// begin: the watch has lost changes, the key was deleted, or the cluster may be another one.
+// run replays the key's history, and then follows it. It returns nil if a new follower has to begin:
+// the watch has lost changes, the key was deleted, or the cluster may have been replaced.
 func (w *follower) run(ctx context.Context) error {
 	var err error
 	if w.initial, err = w.createKey(ctx); err != nil {
@@ -38,8 +39,9 @@ func (w *follower) run(ctx context.Context) error {
 	}
 	w.cluster = consensus.ClusterID
 
-	// Only a Resync shows how far the history reaches, so try ever shorter distances. A try reads the
-	// node's own copy. The exact limit would not help, because each write moves it.
+	// Only a Resync shows how far back the history reaches, so try ever shorter distances. Each try
+	// is cheap, because it reads the node's own copy. Knowing the exact limit would not help,
+	// because each write moves the limit.
 	for back := min(maxLookBack, w.initial-1); back > 0; back = back * 7 / 8 {
 		if err := w.watch(ctx, w.initial-back); err != errForgotten {
 			return err
@@ -67,8 +69,9 @@ func (w *follower) createKey(ctx context.Context) (kv.Revision, error) {
 
 var errForgotten = errors.New("the history does not reach back to the revision")
 
-// watch applies the changes after a revision, or from the current value if that is 0. It returns
-// errForgotten if it cannot begin there, and otherwise as run does.
+// watch applies the changes after a revision, or from the current value if the revision is 0. It
+// returns errForgotten if the history does not reach back to the revision. Its other results are the
+// same as run's.
 func (w *follower) watch(ctx context.Context, after kv.Revision) error {
 	for c, err := range w.feed.node.KV().Stale().WatchKey(ctx, w.feed.key, after) {
 		if err != nil {
@@ -99,7 +102,8 @@ func (w *follower) watch(ctx context.Context, after kv.Revision) error {
 	return nil
 }
 
-// apply adds a write to the ring. If no stream can continue across it, a new ring begins after it.
+// apply adds a write to the ring. If streams cannot continue across the write, apply starts a new
+// ring after it.
 func (w *follower) apply(c kv.Change) {
 	records, err := w.feed.codec.Decode(c.Value)
 	isNew := c.Revision > w.initial
@@ -107,7 +111,8 @@ func (w *follower) apply(c kv.Change) {
 		w.feed.reports.report(unreadableValue, err)
 	}
 
-	// Previous is 0 if the write has created the key, or if the history has only its value.
+	// Previous is 0 if the write has created the key, or if the history has only the key's current
+	// value.
 	if len(records) == 0 || c.Previous == 0 {
 		if isNew {
 			w.unseenDisconnect = time.Now()

@@ -19,14 +19,15 @@ const (
 	frameOverhead = 48
 )
 
-// newFrame returns an event up to the scope in its ID. All streams share it, and add their scope.
+// newFrame returns the bytes of an event, up to but excluding the scope in its ID. All streams share
+// the frame, and each stream appends its own scope.
 func newFrame(name, data string, p position) []byte {
 	b := make([]byte, 0, len(name)+len(data)+frameOverhead)
 	b = appendData(appendEventStart(b, name), data)
 	return appendID(append(b, '\n'), p)
 }
 
-// appendEventStart appends an event up to its data.
+// appendEventStart appends the part of an event that precedes its data.
 func appendEventStart(b []byte, name string) []byte {
 	if name != "" {
 		b = append(append(append(b, nameField...), name...), '\n')
@@ -63,8 +64,8 @@ func cutData(text string, size int) (piece, rest string) {
 	return text[:size], text[size:]
 }
 
-// appendID appends the ID field up to its scope. The event must have a data field: Firefox and Safari
-// ignore an ID without one, and no script sees it.
+// appendID appends the ID field up to its scope. The event must have a data field: Firefox and
+// Safari ignore the ID of an event without data, and scripts never see such an event.
 func appendID(b []byte, p position) []byte {
 	return appendPosition(append(b, idField...), p)
 }

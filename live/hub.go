@@ -34,9 +34,9 @@ type options struct {
 }
 
 // Encrypt encrypts the topics, names and data of events before they are stored, as [kv.Encrypted]
-// does. All replicas need the keyring. To rotate it, first deploy the new key in the second place,
-// then in the first, and then remove the old key. Events need no [kv.Store.Reencrypt], which
-// skips the hub's key with an error.
+// does. All replicas need the keyring. To rotate it, first deploy the new key as the second key,
+// then deploy it as the first key, and then remove the old key. You need not call
+// [kv.Store.Reencrypt] for events. It skips the hub's key, and returns an error for it.
 //
 // A replica that cannot decrypt an event logs a warning and ends its streams, which then reload.
 // That also happens during the deploy that adds or removes this option.
@@ -86,7 +86,7 @@ func checkHub(node *kith.Node, name string, codec kv.Codec[[]record]) error {
 	return err
 }
 
-// Publish sends all of the events, in order, or none. Without events, it does nothing.
+// Publish sends all of the events, in order, or none of them. Without events, it does nothing.
 //
 // It blocks until a majority has stored them, or until ctx or the node ends, and does not wait for
 // browsers. It fails as [kv.Store.Set] does. After an unknown outcome, a retry may publish the
@@ -123,7 +123,8 @@ func (h *Hub) Commit(ctx context.Context, txn *kv.Transaction, events ...Event) 
 }
 
 // Disconnect ends the streams that have one of the topics, on all replicas, before any later event.
-// Their browsers reconnect, so your handler decides again. Those that it admits miss nothing.
+// Their browsers reconnect, so your handler checks their access again. The browsers that it admits
+// miss nothing.
 //
 // Call it after you have ended a session or changed a user's rights. It is a write: it blocks and
 // fails as [Hub.Publish] does, so do not let anonymous requests cause it. A retry is harmless.

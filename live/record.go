@@ -11,8 +11,8 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// The value of a hub's key is stored data. It has all records of one call, because a watch sees
-// only a transaction's last write of a key:
+// The value of a hub's key is stored in the format below. One value has all records of one call,
+// because a watch sees only a transaction's last write of a key:
 //
 //	value  = version (1 byte) | record...
 //	record = kind (1 byte) | number of topics (uvarint) | topic... | name | data
@@ -67,8 +67,8 @@ func checkRecords(records []record) (size int, err error) {
 	return size, nil
 }
 
-// recordCodec is the kv.Codec of a hub's key. Both directions check the records, so not even a
-// value that another program has written can add a field to a stream.
+// recordCodec is the kv.Codec of a hub's key. Both Encode and Decode check the records, so even a
+// value that another program has written cannot inject a field into a stream.
 type recordCodec struct{}
 
 func (recordCodec) Encode(records []record) ([]byte, error) {
@@ -76,12 +76,12 @@ func (recordCodec) Encode(records []record) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Decode accepts NUL, because 0.12.0 has stored it.
+	// Decode accepts NUL, because release 0.12.0 stored events that contain it.
 	if i := slices.IndexFunc(records, func(r record) bool { return strings.Contains(r.Data, "\x00") }); i >= 0 {
 		return nil, fmt.Errorf("%w: event %d: %w", kv.ErrInvalid, i+1, errNUL)
 	}
 
-	const usualOverhead = 8 // of a record with one topic
+	const usualOverhead = 8 // the bytes that encoding adds to a record with one topic
 	value := append(make([]byte, 0, 1+size+len(records)*usualOverhead), formatVersion)
 	for _, r := range records {
 		value = append(value, byte(r.kind))
@@ -124,7 +124,8 @@ func (recordCodec) Decode(value []byte) ([]record, error) {
 }
 
 // encryptedCodec is the kv.Codec of a hub with Encrypt. It puts encryptedMark before the value of
-// kv.Encrypted, so that kv.Store.Reencrypt does not write it again, which would repeat its events.
+// kv.Encrypted, so that kv.Store.Reencrypt skips the value. Writing the value again would repeat its
+// events.
 type encryptedCodec struct{ inner kv.Codec[[]record] }
 
 const encryptedMark = "\x00"

@@ -22,9 +22,11 @@ const (
 
 var faults = [faultKinds]struct {
 	message string
-	// interval is the minimum time between two log records, because thousands of streams fail alike.
+	// interval is the minimum time between two log records, because thousands of streams can fail in
+	// the same way.
 	interval time.Duration
-	// warns is set if `kith doctor` shows the fault for that long. The node reports outages itself.
+	// warns is set if `kith doctor` shows the fault, for the length of interval. It is not set for
+	// outages, which the node reports itself.
 	warns bool
 }{
 	watchFailed:     {"cannot watch the events", time.Minute, false},
@@ -45,7 +47,7 @@ type reporter struct {
 	latest [faultKinds]occurrence
 }
 
-// occurrence is the latest one of a fault. Its times are zero before the first.
+// occurrence records when a fault last occurred and was last logged. Both times are zero at first.
 type occurrence struct {
 	err          error
 	seen, logged time.Time

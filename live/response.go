@@ -14,7 +14,7 @@ const (
 	// writeTimeout is how long a write may block. It exceeds heartbeatInterval plus renewInterval,
 	// because in HTTP/2 a deadline also ends a stream that is idle.
 	writeTimeout = 30 * time.Second
-	// renewInterval spares most writes the cost of setting the deadline.
+	// renewInterval is how often the deadline is renewed, so that most writes need not set it.
 	renewInterval = 5 * time.Second
 	// finalWriteTimeout is the time that an ended stream has for its last bytes.
 	finalWriteTimeout = time.Second
@@ -22,9 +22,10 @@ const (
 	resetTimeout = 5 * time.Second
 )
 
-// findFlushers returns what has to be flushed, in order, for the bytes written to w to reach the
-// browser. Usually that is only w. But a wrapper may pass Flush on only if the writer directly below
-// it has that method, as gin's does. So the writer below a wrapper without Flush is flushed too.
+// findFlushers returns the writers that must be flushed, in order, for the bytes written to w to
+// reach the browser. Usually that is only w. But a wrapper may pass Flush on only if the writer
+// directly below it has that method, as gin's does. So the writer below a wrapper without Flush is
+// flushed too.
 func findFlushers(w http.ResponseWriter) ([]*http.ResponseController, error) {
 	var flushers []*http.ResponseController
 	for covered := false; ; {
@@ -54,19 +55,19 @@ func hasFlush(w http.ResponseWriter) bool {
 	return false
 }
 
-// response writes to a browser, with a deadline that moves on as long as the browser reads. After an
-// error, it writes nothing more. Only interrupt may be called concurrently with other methods.
+// response writes to a browser, with a deadline that is extended as long as the browser reads. After
+// an error, it writes nothing more. Only interrupt may be called concurrently with other methods.
 type response struct {
-	ctx      context.Context // of the stream
+	ctx      context.Context // the stream's context
 	w        http.ResponseWriter
 	flushers []*http.ResponseController
 
 	renewed time.Time // when the deadline was set last
 	err     error
 
-	// In HTTP/2, a deadline ends a write only once the stream's reset is sent, which is impossible while
-	// the browser does not read its socket. hangUp then closes the connection. It is nil in HTTP/1, and
-	// if the connection is not known.
+	// In HTTP/2, a deadline ends a write only once the stream's reset is sent, which is impossible
+	// while the browser does not read its socket. hangUp then closes the connection. hangUp is nil
+	// in HTTP/1, and if the connection is not known.
 	hangUp  *time.Timer
 	writing atomic.Bool
 }
@@ -81,7 +82,7 @@ func newResponse(ctx context.Context, w http.ResponseWriter, request *http.Reque
 				conn.Close()
 			}
 		})
-		r.hangUp.Stop() // until there is a deadline
+		r.hangUp.Stop() // applyDeadline starts it
 	}
 	return r
 }
@@ -123,7 +124,7 @@ func (r *response) flush() bool {
 func (r *response) clearDeadline() error { return r.setDeadline(time.Time{}) }
 
 // setDeadline sets the deadline of writes, unless the stream has ended. If a middleware prevents
-// that, the stream works without it.
+// setting it, the stream works without it.
 func (r *response) setDeadline(deadline time.Time) error {
 	err := r.applyDeadline(deadline)
 	if r.ctx.Err() != nil { // this call may have undone an interrupt

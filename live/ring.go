@@ -9,12 +9,14 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// A ring is as large as the cluster's default history, which is all that a new replica can get.
+// A ring is as large as the cluster's default history, because a new replica cannot recover more
+// events than that.
 const (
 	ringEntries = 16384
 	ringBytes   = 8 << 20
 
-	// The memory of an entry and of each of its topics, with the index and without their text.
+	// The memory that an entry and each of its topics use, including the index and excluding their
+	// text.
 	entryOverhead = 104
 	topicOverhead = 80
 )
@@ -55,21 +57,22 @@ func (e *entry) size() int {
 	return size
 }
 
-// ring has the latest records of a hub, without a gap, and the cursors that read them. After a gap,
-// the feed closes it and starts another. It is safe for concurrent use, with one caller of add.
+// ring holds the latest records of a hub, without a gap, and the cursors that read them. After a
+// gap, the feed closes the ring and starts a new one. A ring is safe for concurrent use, but only
+// one goroutine may call add.
 type ring struct {
-	cluster string    // the ID of the cluster whose revisions the positions have
-	woken   []*cursor // a buffer of add
+	cluster string    // the ID of the cluster that the positions belong to
+	woken   []*cursor // a buffer that add reuses
 
 	mu sync.Mutex
 	// entries has all records after tail, up to head.
 	entries    []*entry
 	tail, head position
 	first      int64 // the number of entries[0]; each later entry has the next number
-	bytes      int   // of entries
+	bytes      int   // the size of entries
 
-	// These index the entries by topic, so that a stream costs nothing for those of other topics.
-	numbers      map[string][]int64   // of the topic's entries, ascending
+	// These maps index the entries by topic, so that entries of other topics cost a stream nothing.
+	numbers      map[string][]int64   // the numbers of each topic's entries, ascending
 	disconnected map[string]time.Time // the arrival of the topic's latest Disconnect
 
 	// unseenDisconnect is the latest time at which a Disconnect that is not in entries may have arrived.
@@ -112,7 +115,7 @@ func (r *ring) add(entries []*entry) {
 	r.woken = r.woken[:0]
 }
 
-// index notes that the next entry, e, has a topic. It needs the mutex.
+// index notes that the next entry, e, has a topic. The caller must hold the mutex.
 func (r *ring) index(e *entry, topic string) {
 	number := r.nextNumber()
 	r.numbers[topic] = append(r.numbers[topic], number) // twice if e has the topic twice
@@ -132,7 +135,7 @@ func (r *ring) index(e *entry, topic string) {
 	}
 }
 
-// trim drops the oldest entries until the ring is within its limits. It needs the mutex.
+// trim drops the oldest entries until the ring is within its limits. The caller must hold the mutex.
 func (r *ring) trim() {
 	for len(r.entries) > ringEntries || r.bytes > ringBytes {
 		oldest := r.entries[0]
@@ -150,7 +153,7 @@ func (r *ring) trim() {
 	}
 }
 
-// forget removes a topic's oldest entry from the index. It needs the mutex.
+// forget removes a topic's oldest entry from the index. The caller must hold the mutex.
 func (r *ring) forget(topic string) {
 	if rest := r.numbers[topic][1:]; len(rest) > 0 {
 		r.numbers[topic] = rest
@@ -160,11 +163,11 @@ func (r *ring) forget(topic string) {
 	delete(r.disconnected, topic)
 }
 
-// nextNumber returns the number that the next entry gets. It needs the mutex.
+// nextNumber returns the number that the next entry gets. The caller must hold the mutex.
 func (r *ring) nextNumber() int64 { return r.first + int64(len(r.entries)) }
 
 // numberAfter returns the number of the entry that follows p. It reports false if p is not a
-// position in the ring. It needs the mutex.
+// position in the ring. The caller must hold the mutex.
 func (r *ring) numberAfter(p position) (int64, bool) {
 	if p == r.tail {
 		return r.first, true

@@ -9,7 +9,7 @@ import (
 )
 
 // servers notices the Shutdown of the HTTP servers that a hub's requests come from. Shutdown waits
-// for handlers and does not end their contexts, so a stream would hold it up. The zero value is
+// for handlers and does not end their contexts, so a stream would block Shutdown. The zero value is
 // ready, and safe for concurrent use.
 type servers struct {
 	mu        sync.Mutex
