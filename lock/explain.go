@@ -14,20 +14,21 @@ import (
 
 // Contender is a holder of a lock or a waiter.
 type Contender struct {
-	Name string // of the node or client, or the name given to [As]
+	Name string // the name of the node or client, or the name given to [As]
 	// Node is the node's name, "" if its session has ended. Client is the ID of the remote client
 	// that the node acts for, "" for the node itself.
 	Node, Client string
 	Token        uint64 // fencing token
 	Data         []byte // see [Data]; owned by the caller
-	// Age is the time since it joined the queue.
+	// Age is the time since the contender joined the queue.
 	Age      time.Duration
 	Revoked  bool   // the holder was asked to release the lock, and has not done so yet
 	Position int    // among holders and waiters; 0 is the first holder
-	Session  uint64 // the ID of the session that it belongs to
-	Self     bool   // it belongs to the session of the caller's node or client
-	// TTL is the TTL of the contender's session, which may have stretched. If the contender falls
-	// silent, a takeover waits that long. The wait restarts when the Raft leader changes.
+	Session  uint64 // the ID of the session that the contender belongs to
+	Self     bool   // the contender belongs to the session of the caller's node or client
+	// TTL is the TTL of the contender's session, which may be stretched beyond the configured TTL.
+	// If the contender falls silent, a takeover waits that long. The wait restarts when the Raft
+	// leader changes.
 	TTL time.Duration
 }
 
@@ -42,17 +43,18 @@ func (c *Contender) owner() string {
 	return c.Name
 }
 
-// Explanation lists the holders of a lock and those that wait for it, in order.
+// Explanation lists the holders of a lock and its waiters, in order.
 type Explanation struct {
 	// Holders hold the lock, and Waiters wait for it.
 	Holders, Waiters []Contender
-	Revision         uint64 // the cluster's at that moment
-	Name             string // of the lock
-	// Limit is how many may hold the lock at that moment. For a free lock it is the caller's limit.
+	Revision         uint64 // the cluster's revision at that moment
+	Name             string // the name of the lock
+	// Limit is how many callers may hold the lock at that moment. For a free lock it is the caller's
+	// limit.
 	Limit int
 }
 
-// String returns a line about the lock, and one about each holder and waiter.
+// String returns a line about the lock, and a line about each holder and waiter.
 func (e Explanation) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "lock %q: %d of %d hold it, %d wait (revision %d)\n",
@@ -75,14 +77,14 @@ func (l *Lock) Owners(ctx context.Context) ([]Contender, error) {
 	return e.Holders, err
 }
 
-// Waiters returns those that wait for the lock, in order. It blocks as Owners does.
+// Waiters returns the callers that wait for the lock, in order. It blocks as Owners does.
 func (l *Lock) Waiters(ctx context.Context) ([]Contender, error) {
 	e, err := l.read(ctx, "list waiters", waiters, l.queues.Replica().Barrier)
 	return e.Waiters, err
 }
 
 // Explain returns the holders of the lock and the waiters. It blocks until a majority has confirmed
-// that, or until ctx or the node ends.
+// them, or until ctx or the node ends.
 func (l *Lock) Explain(ctx context.Context) (Explanation, error) {
 	return l.read(ctx, "explain", holders|waiters, l.updateTime)
 }
@@ -104,7 +106,7 @@ const (
 	waiters
 )
 
-// read returns the lock as this node has it after catchUp.
+// read calls catchUp, and then returns the lock from this node's copy of the state.
 func (l *Lock) read(ctx context.Context, op string, wanted parts, catchUp func(context.Context) error) (Explanation, error) {
 	var e Explanation
 	err := catchUp(ctx)

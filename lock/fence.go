@@ -21,8 +21,8 @@ func NewFence(highest uint64) *Fence {
 	return f
 }
 
-// Check returns a *StaleTokenError if token is 0 or lower than one that it has seen. A nil Fence
-// refuses all tokens with ErrInvalid.
+// Check returns a *StaleTokenError if token is 0 or lower than a token that the Fence has seen. A
+// nil Fence refuses all tokens with ErrInvalid.
 func (f *Fence) Check(token uint64) error {
 	if f == nil {
 		return fmt.Errorf("%w: the fence is nil", ErrInvalid)
@@ -39,7 +39,7 @@ func (f *Fence) Check(token uint64) error {
 	}
 }
 
-// Highest returns the highest token that has passed, 0 if none has.
+// Highest returns the highest token that Check has accepted, or 0 if it has accepted none.
 func (f *Fence) Highest() uint64 {
 	if f == nil {
 		return 0
@@ -49,7 +49,7 @@ func (f *Fence) Highest() uint64 {
 
 // StaleTokenError is returned by [Fence.Check].
 type StaleTokenError struct {
-	// Token is the refused token, and Highest the highest one that has passed.
+	// Token is the refused token, and Highest the highest token that Check has accepted.
 	Token, Highest uint64
 }
 

@@ -16,10 +16,10 @@ type Held struct {
 // Token returns the fencing token. It is higher than the token of every earlier holder.
 func (h *Held) Token() uint64 { return h.slot.Token() }
 
-// Context ends when the lock can no longer be relied on, before another holder can have it. Do the
-// protected work with this context, and call Release also after it has ended. The cause is
+// Context ends when the lock can no longer be relied on, before another holder can get the lock. Do
+// the protected work with this context, and call Release even if the context has ended. The cause is
 // ErrReleased, ErrRevoked, ErrLost, kith.ErrSessionEnded, kith.ErrClosed, or the reason why
-// consensus has stopped on the node. It has the values of Acquire's context.
+// consensus has stopped on the node. The context has the values of Acquire's context.
 //
 // The context's Err and Done methods check the clock. If the session's deadline has passed, they
 // end the context and all contexts derived from it. A derived context does not check the clock
