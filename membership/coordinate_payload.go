@@ -15,7 +15,7 @@ const (
 
 	// maxSeconds bounds each part of a coordinate. serf ignores longer round trips.
 	maxSeconds = 10
-	// maxError is the uncertainty of a coordinate that rests on no measurement.
+	// maxError is the uncertainty of a coordinate that is not based on any measurement.
 	maxError = 1.5
 )
 
@@ -60,7 +60,7 @@ func decodeCoordinate(payload []byte) *coordinate.Coordinate {
 	return c
 }
 
-// isValid reports whether all parts of c are in range, which NaN never is.
+// isValid reports whether all parts of c are in range. NaN is out of range.
 func isValid(c *coordinate.Coordinate) bool {
 	valid := 0 <= c.Error && c.Error <= maxError &&
 		0 <= c.Height && c.Height <= maxSeconds &&

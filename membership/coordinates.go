@@ -9,15 +9,16 @@ import (
 )
 
 // coordinates holds the network coordinates (Vivaldi) of this node and of the members that it has
-// probed. The distance between two of them estimates their round trip. Its methods are safe for
-// concurrent use, and do not block.
+// probed. The distance between two coordinates estimates the round trip between their nodes. Its
+// methods are safe for concurrent use, and do not block.
 type coordinates struct {
-	// tolerance is by how much the distance to a plausible coordinate can exceed the round trip.
+	// tolerance is how far the distance to a coordinate may exceed the measured round trip before
+	// the coordinate counts as implausible.
 	tolerance time.Duration
 
 	mu       sync.Mutex // guards the fields below
 	client   *coordinate.Client
-	own      *coordinate.Coordinate            // that of client
+	own      *coordinate.Coordinate            // the current coordinate of client
 	members  map[string]*coordinate.Coordinate // by name
 	outliers map[string]bool                   // members whose last coordinate was implausible
 }
@@ -48,8 +49,8 @@ func (c *coordinates) payload() []byte {
 	return encodeCoordinate(c.own)
 }
 
-// observe takes the answer to a probe of a member, and moves this node accordingly. A member that
-// sends no usable coordinate has none from then on.
+// observe handles a member's answer to a probe, and updates this node's coordinate. If the answer
+// has no usable coordinate, observe forgets the member's earlier coordinate.
 func (c *coordinates) observe(name string, rtt time.Duration, payload []byte) {
 	other := decodeCoordinate(payload)
 
@@ -62,8 +63,8 @@ func (c *coordinates) observe(name string, rtt time.Duration, payload []byte) {
 		return
 	}
 
-	// If most members are implausibly far away, it is this node that is in the wrong place, for
-	// example after a long partition. It follows them then.
+	// If most members are implausibly far away, this node's own coordinate is wrong, for example
+	// after a long partition. In that case, update it from the implausible coordinates too.
 	plausible := maxDistance(c.own, other) <= rtt+c.tolerance
 	if !plausible {
 		if c.outliers[name] = true; len(c.outliers) <= len(c.members) {
@@ -84,7 +85,8 @@ func (c *coordinates) observe(name string, rtt time.Duration, payload []byte) {
 	}
 }
 
-// maxDistance is the distance with or without the adjustment of other, which can hide its position.
+// maxDistance returns the greater of the distances to other with and without its Adjustment. A large
+// Adjustment could otherwise hide an implausible position.
 func maxDistance(own, other *coordinate.Coordinate) time.Duration {
 	unadjusted := *other
 	unadjusted.Adjustment = 0
@@ -100,8 +102,8 @@ func (c *coordinates) forget(name string) {
 	c.client.ForgetNode(name)
 }
 
-// of returns the coordinate of a member, or nil if it has none that rests on a measurement. The
-// caller must not change it.
+// of returns the coordinate of a member, or nil if it has no coordinate that is based on a
+// measurement. The caller must not change the result.
 func (c *coordinates) of(name string, local bool) *coordinate.Coordinate {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,31 +7,32 @@ import (
 )
 
 var (
-	// ErrClosed: the Gossip is closed, or was not started.
+	// ErrClosed means that the Gossip is closed, or was not started.
 	ErrClosed = errors.New("membership: closed")
-	// ErrNameTaken: see NameTakenError, which it matches with errors.Is.
+	// ErrNameTaken is matched by a *NameTakenError.
 	ErrNameTaken = errors.New("membership: name taken")
-	// ErrNamePending: the name belongs to a node at another address that does not
-	// answer and is not yet declared failed. Once it is, a new attempt succeeds.
+	// ErrNamePending means that the name belongs to a node at another address that does not answer
+	// and is not yet declared failed. Once that node is declared failed, a new attempt succeeds.
 	ErrNamePending = errors.New("membership: the name's former holder is not yet declared failed")
-	// ErrLeaving: the node is leaving and accepts no new members.
+	// ErrLeaving means that the node is leaving and accepts no new members.
 	ErrLeaving = errors.New("membership: the node is leaving")
-	// ErrUnknownMember: gossip knows no node of that name.
+	// ErrUnknownMember means that gossip knows no node of that name.
 	ErrUnknownMember = errors.New("membership: unknown member")
-	// ErrNoCoordinate: this node knows no network coordinate of a member; see [Gossip.EstimateRTT].
+	// ErrNoCoordinate means that this node knows no network coordinate of a member; see
+	// [Gossip.EstimateRTT].
 	ErrNoCoordinate = errors.New("membership: no network coordinate")
-	// ErrTooLarge: the tags exceed MaxTags.
+	// ErrTooLarge means that the tags exceed MaxTags.
 	ErrTooLarge = errors.New("membership: too large")
 )
 
-// NameTakenError reports that two live nodes have one name. The node that started
-// first stays; the other one ends with this error.
+// NameTakenError reports that two live nodes have the same name. The node that started first stays;
+// the other one ends with this error.
 type NameTakenError struct {
 	// Name is the name that both nodes claim.
 	Name string
-	// Addr is this node's control address, Holder the other's.
+	// Addr is this node's control address, and Holder is the other node's.
 	Addr, Holder netip.AddrPort
-	// HolderIncarnation contains the time when the other one started.
+	// HolderIncarnation contains the time when the other node started.
 	HolderIncarnation Incarnation
 }
 

@@ -13,16 +13,17 @@ import (
 // memberlistLog passes memberlist's log lines to a slog.Logger. memberlist writes them with its locks
 // held, so they are queued, and dropped when the logger is too slow.
 //
-// Dead nodes and packets from unknown senders cause many errors. So errors become warnings, each kind
-// once a minute and at most warningsPerMinute of all kinds. All other lines are logged at debug level.
+// Dead nodes and packets from unknown senders cause many errors. So errors are logged as warnings:
+// each kind once a minute, and at most warningsPerMinute in total. All other lines are logged at
+// debug level.
 type memberlistLog struct {
 	log   *slog.Logger
 	late  *late.Meter
 	lines chan string
 
-	// Used by run only.
+	// Only run uses these fields.
 	since  time.Time
-	logged map[string]bool // kinds, in the minute since then
+	logged map[string]bool // the kinds that were logged in the current minute
 }
 
 const (
@@ -43,7 +44,7 @@ func (m *memberlistLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// run logs what is queued until ctx ends.
+// run logs the queued lines until ctx ends.
 func (m *memberlistLog) run(ctx context.Context) {
 	for {
 		select {
@@ -62,8 +63,9 @@ func (m *memberlistLog) run(ctx context.Context) {
 	}
 }
 
-// blockedUDP reports whether line is the warning that a firewall blocks UDP. Late nodes cause
-// the same line, because only the probe over TCP waits for them.
+// blockedUDP reports whether line is the warning that a firewall blocks UDP. It returns false while
+// nodes are busy. Busy nodes cause the same line, because only the probe over TCP waits long enough
+// for them.
 func (m *memberlistLog) blockedUDP(line string) bool {
 	return strings.Contains(line, "over TCP but UDP probes failed") && m.late.Allow(0, 1) == 0
 }
@@ -79,8 +81,8 @@ func expected(line string) bool {
 	return false
 }
 
-// allow accepts each kind of line once a minute. The kind is the text before addresses, labels and
-// names, which the senders choose.
+// allow accepts each kind of line once a minute. The kind is the text before any address, label or
+// name, because remote senders choose those.
 func (m *memberlistLog) allow(line string) bool {
 	kind := line
 	if i := strings.IndexAny(kind, "0123456789\"'=\\"); i >= 0 {

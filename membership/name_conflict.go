@@ -10,12 +10,13 @@ import (
 )
 
 // verifyTimeout limits the probe of a name's holder. It is shorter than the timeout of the handshake
-// during which that can happen.
+// during which the probe can run.
 const verifyTimeout = 2 * time.Second
 
-// Admit decides on a node that dials this one: nil admits it. If the name is known at another address, either the
-// node moved or two nodes share a name; Admit then probes the known address, which can take two seconds. The errors
-// are *NameTakenError, ErrNamePending and ErrLeaving.
+// Admit decides whether a node that dials this node may connect, and returns nil if so. If the name
+// is known at another address, either the node moved or two nodes share a name; Admit then probes
+// the known address, which can take two seconds. The errors are *NameTakenError, ErrNamePending and
+// ErrLeaving.
 func (g *Gossip) Admit(ctx context.Context, claim Greeting) error {
 	if !g.started.Load() {
 		return nil
@@ -27,7 +28,7 @@ func (g *Gossip) Admit(ctx context.Context, claim Greeting) error {
 		if claim.Incarnation == g.self.Incarnation {
 			return nil // this node itself
 		}
-		g.noteRival(claim) // it may have started first
+		g.noteRival(claim) // the other node may have started first
 		return g.refuse(claim, g.self.Incarnation, g.transport.Addr())
 	}
 	known, ok := g.members.get(claim.Name)
@@ -51,8 +52,9 @@ func (g *Gossip) Admit(ctx context.Context, claim Greeting) error {
 	return g.refuse(claim, holder.Incarnation, known.Addr)
 }
 
-// probeTimeout returns how long to wait for the known holder of a name. It is short, because a node that has moved to another
-// address cannot start before that, and longer on slow networks.
+// probeTimeout returns how long to wait for the known holder of a name. The timeout is short,
+// because a node that has moved to another address cannot start until it has passed. It grows on
+// slow networks.
 func (g *Gossip) probeTimeout() time.Duration {
 	var slowest time.Duration
 	for _, m := range g.members.snapshot() {
@@ -74,8 +76,8 @@ func (g *Gossip) noteRival(rival Greeting) {
 	}
 }
 
-// resolveConflicts probes other nodes with this node's name. A dead one does not answer. Two live ones
-// compare incarnations, and the one that started first stays.
+// resolveConflicts probes other nodes with this node's name. A dead node does not answer. Two live
+// nodes compare incarnations, and the node that started first stays.
 func (g *Gossip) resolveConflicts() {
 	const pause = 10 * time.Second // gossip repeats the claims
 	for {
@@ -107,7 +109,8 @@ func (g *Gossip) probeRival(rival Greeting) {
 	g.resolveConflict(&NameTakenError{Name: g.self.Name, Holder: rival.Addr, HolderIncarnation: holder.Incarnation}, false)
 }
 
-// resolveConflict stops this node if the other one started first, or if this one is still starting.
+// resolveConflict stops this node if the other node started first, or if this node is still
+// starting.
 func (g *Gossip) resolveConflict(taken *NameTakenError, starting bool) {
 	taken.Addr = g.transport.Addr()
 	if first := g.self.Incarnation < taken.HolderIncarnation || taken.HolderIncarnation == 0; first && !starting {
@@ -117,6 +120,6 @@ func (g *Gossip) resolveConflict(taken *NameTakenError, starting bool) {
 	}
 	select {
 	case g.fatal <- taken:
-	default: // one is enough
+	default: // an error is already pending
 	}
 }

@@ -16,7 +16,7 @@ import (
 // member, which is every n probe intervals in a cluster of n.
 //
 // The error matches [ErrUnknownMember] or [ErrNoCoordinate]. A member has no coordinate if it has
-// left or failed, was not probed yet, or sends invalid ones.
+// left or failed, was not probed yet, or sends invalid coordinates.
 func (g *Gossip) EstimateRTT(a, b string) (time.Duration, error) {
 	if m, _ := g.members.get(a); a == b && m.isRunning() {
 		return 0, nil
@@ -53,9 +53,9 @@ func (g *Gossip) coordinateOf(name string) (*coordinate.Coordinate, error) {
 		ErrNoCoordinate, name)
 }
 
-// RTT returns the round trip from this node to another member: the estimate of their coordinates
-// or, without those, the time of the latest probe. ok is false if there is neither, and for a
-// member that is not alive or is unreachable. It does not block.
+// RTT returns the round trip from this node to another member: the estimate from their coordinates
+// or, if a coordinate is missing, the round trip of the latest probe. ok is false if neither is
+// known, and for a member that is not alive or is unreachable. It does not block.
 func (g *Gossip) RTT(name string) (rtt time.Duration, ok bool) {
 	m, _ := g.members.get(name)
 	if m.Status != StatusAlive || m.Unreachable || m.Local {

@@ -20,8 +20,9 @@ type Transport interface {
 	Addr() netip.AddrPort
 	// WritePacket sends one datagram, best effort, without blocking for long.
 	WritePacket(b []byte, to netip.AddrPort) error
-	// Dial opens a stream to the node called name at addr ("host:port"), which there is passed to Gossip.HandleStream.
-	// It fails when another node answers there. The errors may match ErrNamePending or be *NameTakenError.
+	// Dial opens a stream to the node called name at addr ("host:port"). That node passes the stream
+	// to Gossip.HandleStream. Dial fails if a different node answers at addr. The errors may match
+	// ErrNamePending or be *NameTakenError.
 	Dial(ctx context.Context, name, addr string) (net.Conn, error)
 	// Probe asks the node at addr for its identity, with the errors of Dial.
 	Probe(ctx context.Context, name, addr string) (Greeting, error)
@@ -31,9 +32,9 @@ type Transport interface {
 type Greeting struct {
 	// Name is the node's name.
 	Name string
-	// Incarnation identifies its current start.
+	// Incarnation identifies the node's current run.
 	Incarnation Incarnation
-	// Addr is its control address.
+	// Addr is the node's control address.
 	Addr netip.AddrPort
 }
 
@@ -94,7 +95,8 @@ type stream struct {
 	stop   func() bool
 }
 
-// SetDeadline allows for late nodes. memberlist counts the time of a probe from before its dial.
+// SetDeadline extends the deadline by the allowance for busy nodes. memberlist starts the time of a
+// probe before it dials, so the dial has already used part of it.
 func (s *stream) SetDeadline(t time.Time) error {
 	if !t.IsZero() {
 		t = t.Add(s.gossip.late.Allow(0, late.Question))

@@ -12,10 +12,11 @@ import (
 func (g *Gossip) SetListedZones(zones map[string]string) { g.members.setListedZones(zones) }
 
 // Zone returns the zone of a node, "" if it has none. For a node that gossip has not seen, it
-// returns the listed zone, and known is false if there is none. It does not block.
+// returns the listed zone, and known is false if the list gives it no zone. It does not block.
 func (g *Gossip) Zone(name string) (zone string, known bool) { return g.members.zone(name) }
 
-// zoneOf returns the zone of a member whose entry in the peers list has the zone listed.
+// zoneOf returns the zone of a member. The argument listed is the zone from the member's entry in
+// the peers list.
 func zoneOf(m Member, listed string) string {
 	tag := m.Tags[kithtype.ZoneTag]
 	if kithtype.ValidateZone(tag) != nil {
