@@ -13,7 +13,7 @@ type coalescer struct {
 	source Gatherer
 
 	mu      sync.Mutex
-	current func() ([]*dto.MetricFamily, error) // waits for the collection; nil between two
+	current func() ([]*dto.MetricFamily, error) // waits for the running collection; nil if none is running
 }
 
 // Gather implements [Gatherer]. Callers share the families, and must not change them.

@@ -7,7 +7,8 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-// findings sends the findings of the node by code. Each code has series for maxPeers subjects.
+// findings sends the findings of the node by code. Each code has series for at most maxPeers
+// subjects.
 func (o output) findings(s kith.Status) {
 	type series struct{ code, level, subject string }
 	counts, subjects, warnings := make(map[series]int), make(map[string]int), 0

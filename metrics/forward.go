@@ -4,7 +4,7 @@ import (
 	"github.com/kith-go/kith/internal/api/duty"
 )
 
-// forwarding sends nothing unless the program uses package forward.
+// forwarding sends the metrics of package forward, or nothing if the program does not use it.
 func (o output) forwarding(node Node) {
 	for name, counts := range node.Duties().Requests.All() {
 		for outcome := range counts {

@@ -10,7 +10,7 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-// load sends what the node's meter has counted, without the names of its users.
+// load sends the totals of the node's usage meter. It omits the names of the users.
 func (o output) load(node Node, writes kithtype.WriteQueue) {
 	o.queue(usage.QueueWrites, writes)
 

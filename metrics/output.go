@@ -24,7 +24,7 @@ func histogram(o output, name, help string, d distribution, labels ...string) {
 	o <- prometheus.MustNewConstHistogram(prometheus.NewDesc(name, help, names, nil), d.count, d.sum, d.buckets, values...)
 }
 
-// distribution has the values of a histogram, in seconds. Its buckets are not changed.
+// distribution has the values of a histogram, in seconds. Its buckets must not be modified.
 type distribution struct {
 	count   uint64
 	sum     float64
@@ -39,7 +39,7 @@ func distributionOf(count uint64, l transport.Latency) distribution {
 	return distribution{count, l.Total.Seconds(), buckets}
 }
 
-// plusGrowth returns d with what another distribution has gained.
+// plusGrowth returns d plus the growth of another distribution between two readings.
 func (d distribution) plusGrowth(before, now distribution) distribution {
 	buckets := make(map[float64]uint64, len(now.buckets))
 	for bound, below := range now.buckets {

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxPeers bounds the listed nodes that have series of their own. Observers never have any:
-	// their names change with each deployment.
+	// maxPeers bounds the listed nodes that have series of their own. Observers never get their own
+	// series, because their names change with each deployment.
 	maxPeers = 16
 	// others is the value of the label peer that stands for all other nodes.
 	others = "(others)"
@@ -58,7 +58,7 @@ func trafficOf(p transport.PeerStats) traffic {
 	}
 }
 
-// addGrowth adds by how much a peer's counters have grown.
+// addGrowth adds the growth of a peer's counters between two readings.
 func (t *traffic) addGrowth(before, now traffic) {
 	if now.packetsOut < before.packetsOut || now.packetsIn < before.packetsIn ||
 		now.failed < before.failed || now.requests.count < before.requests.count {
@@ -79,7 +79,7 @@ type otherPeers struct {
 	mu    sync.Mutex // guards the fields below
 	last  map[string]traffic
 	total traffic
-	exist bool // there was such a peer
+	exist bool // there has been at least one such peer
 }
 
 // update reads the statistics of node, and returns them with the sums, which are nil if there was
@@ -105,7 +105,8 @@ func (o *otherPeers) update(node Node, named map[string]bool) (transport.Stats, 
 	return s, new(o.total)
 }
 
-// peers sends the series of the named peers, and those of all others together unless rest is nil.
+// peers sends the series of the named peers, and one combined series for all other peers unless rest
+// is nil.
 func (o output) peers(all []transport.PeerStats, named map[string]bool, rest *traffic) {
 	inFlight := 0
 	for _, p := range all {
@@ -113,7 +114,7 @@ func (o output) peers(all []transport.PeerStats, named map[string]bool, rest *tr
 		case !named[p.Name]:
 			inFlight += p.InFlight
 		case p.State == transport.Unknown: // not listed
-		case p.State == transport.Idle: // it needs no connection
+		case p.State == transport.Idle: // the peer needs no connection
 			if p.PacketsOut+p.PacketsIn > 0 {
 				o.traffic(p.Name, p.InFlight, trafficOf(p))
 			}

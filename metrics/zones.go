@@ -8,7 +8,7 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-// zones sends nothing for a cluster without zones.
+// zones sends the metrics of zones, or nothing if the cluster has no zones.
 func (o output) zones(s kith.Status) {
 	if s.Zone != "" {
 		gauge(o, "kith_zone_info", "The zone of the node that answers; always 1.", 1, "zone", s.Zone)
