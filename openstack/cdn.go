@@ -19,13 +19,14 @@ type CDNContainer struct {
 	Enabled bool
 	// TTL is how long the network keeps copies of the objects.
 	TTL time.Duration
-	// URL is where the objects are, each under its name.
+	// URL is the base URL of the published objects. Append an object's name to it.
 	URL string
 }
 
-// EnableCDN publishes the objects of a container in the provider's content delivery network, and returns their URL.
-// The network keeps copies for ttl, which is rounded to seconds; 0 means the provider's default. Content delivery
-// networks are an extension of some providers, such as Rackspace: others have no endpoint for them.
+// EnableCDN publishes the objects of a container in the provider's content delivery network, and
+// returns their URL. The network keeps copies for ttl, which is rounded to seconds; 0 means the
+// provider's default. Content delivery networks are an extension of some providers, such as
+// Rackspace. Other providers have no endpoint for them.
 func (c *Client) EnableCDN(ctx context.Context, container string, ttl time.Duration) (url string, err error) {
 	header := map[string]string{"X-Cdn-Enabled": "True"}
 	if ttl > 0 {
@@ -39,7 +40,7 @@ func (c *Client) EnableCDN(ctx context.Context, container string, ttl time.Durat
 	return resp.Header.Get("X-Cdn-Uri"), nil
 }
 
-// DisableCDN ends what [Client.EnableCDN] began. Copies stay public until their TTL has passed.
+// DisableCDN undoes [Client.EnableCDN]. Copies stay public until their TTL has passed.
 func (c *Client) DisableCDN(ctx context.Context, container string) error {
 	_, err := c.cdn(ctx, "disable CDN for container "+container, http.MethodPost, objectPath(container, ""),
 		&gophercloud.RequestOpts{
@@ -52,7 +53,7 @@ func (c *Client) DisableCDN(ctx context.Context, container string) error {
 // CDNContainers lists the containers that were ever published. After an error, the iteration ends.
 func (c *Client) CDNContainers(ctx context.Context) iter.Seq2[CDNContainer, error] {
 	return func(yield func(CDNContainer, error) bool) {
-		// Providers differ: true or "true", and two names for the URL.
+		// Providers differ: some send true and others "true", and the URL's field has two names.
 		var entries []struct {
 			Name    string
 			Enabled json.RawMessage `json:"cdn_enabled"`
@@ -64,7 +65,7 @@ func (c *Client) CDNContainers(ctx context.Context) iter.Seq2[CDNContainer, erro
 			JSONResponse: &entries,
 			OkCodes:      []int{http.StatusOK, http.StatusNonAuthoritativeInfo, http.StatusNoContent},
 		})
-		if err != nil && !errors.Is(err, ErrNotFound) { // 404 means that there was never one
+		if err != nil && !errors.Is(err, ErrNotFound) { // 404 means that no container was ever published
 			yield(CDNContainer{}, err)
 			return
 		}

@@ -57,14 +57,15 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Service returns gophercloud's client for a service, for example "compute" or "network". It shares the login of c:
-// its requests wait for a new token within their contexts, and are sent again with it if the service has refused
-// the old one. It is safe for concurrent use if the caller does not change it.
+// Service returns gophercloud's client for a service, for example "compute" or "network". It shares
+// the login of c: its requests wait for a new token within their contexts, and are retried with the
+// new token if the service has refused the old token. It is safe for concurrent use if the caller
+// does not change it.
 //
 // For services that this method does not know, pass the ProviderClient of any result to gophercloud's constructors.
 //
-// The endpoint comes from the service catalogue at the time of the call. Call Service each time rather than keep
-// the result for days: it seldom needs the network.
+// The endpoint comes from the service catalogue at the time of the call. Call Service each time
+// rather than keep the result for days. Service seldom needs the network.
 func (c *Client) Service(ctx context.Context, serviceType string) (*gophercloud.ServiceClient, error) {
 	client, err := c.service(ctx, serviceType)
 	return client, wrap("find the service "+serviceType, err)

@@ -21,8 +21,8 @@ import (
 // maxFileSize limits clouds.yaml, the files beside it, and certificates.
 const maxFileSize = 4 << 20
 
-// readCloud returns the settings of a cloud: those of its profile in clouds-public.yaml, replaced
-// by those in clouds.yaml, replaced by those in secure.yaml.
+// readCloud returns the settings of a cloud. It starts with the cloud's profile in
+// clouds-public.yaml. clouds.yaml overrides the profile, and secure.yaml overrides both.
 //
 // gophercloud has a reader, too, but it ignores names that the openstack command accepts, such as
 // tenant_name, and its errors quote passwords.
@@ -91,7 +91,7 @@ type cloudsFile struct {
 	clouds map[string]yaml.Node
 }
 
-// findFile reads the file that a variable names, or else the first one with the base name in the
+// findFile reads the file that a variable names, or else the first file with the base name in the
 // directories. It returns the zero value if there is none.
 func findFile(base, variable string, dirs []string) (cloudsFile, error) {
 	if path := textfile.Trim(os.Getenv(variable)); path != "" {
@@ -177,7 +177,8 @@ func (f cloudsFile) addTo(p profile, name string) error {
 		return err
 	}
 
-	// The first of several regions is the default. It is a name, or a mapping with one.
+	// The first of several regions is the default. A region is a name, or a mapping that contains a
+	// name.
 	if regions := entry["regions"]; len(resolve(&regions).Content) > 0 && entry["region_name"].Kind == 0 {
 		first := resolve(resolve(&regions).Content[0])
 		entry["region_name"] = *first
@@ -256,7 +257,8 @@ func (f cloudsFile) errorAt(node *yaml.Node, problem string) error {
 // Parts of the messages of the YAML library.
 var (
 	yamlLine = regexp.MustCompile(`line (\d+): `)
-	// Messages of the parser quote single characters at most. Others quote text from the file.
+	// The parser's messages are safe to show, because they quote single characters at most. The
+	// library's other messages quote text from the file.
 	yamlSyntax = regexp.MustCompile(`^yaml: (?:line \d+: )?((?:[\w <>-]|'.')+)$`)
 )
 
@@ -281,7 +283,8 @@ func (f cloudsFile) yamlError(err error) error {
 	return e
 }
 
-// syntaxHint names the likely cause of a syntax error. The library may notice it a line later.
+// syntaxHint names the likely cause of a syntax error. The library may report the error one line too
+// late.
 func (f cloudsFile) syntaxHint(line int) string {
 	for n := max(line-1, 1); n <= min(line+1, len(f.lines)); n++ {
 		if odd := textfile.Confusable(f.lines[n-1]); odd != "" {

@@ -50,7 +50,7 @@ type ServerOptions struct {
 	KeyName          string
 	AvailabilityZone string
 	Metadata         map[string]string
-	// UserData is what cloud-init reads in the server, for example a shell script.
+	// UserData is the data that cloud-init reads in the server, for example a shell script.
 	UserData []byte
 }
 

@@ -14,7 +14,8 @@ import (
 // Container holds objects.
 type Container struct {
 	Name string
-	// Objects and Bytes are what the container holds. The service updates them with a delay.
+	// Objects and Bytes are the number of objects in the container and their total size. The service
+	// updates them with a delay.
 	Objects  int64
 	Bytes    int64
 	Modified time.Time
@@ -71,7 +72,8 @@ func objectPath(container, name string) string {
 	return path
 }
 
-// listStorage iterates over a list of the account or of a container. convert returns the name of the item, too.
+// listStorage iterates over the containers of the account, or over the objects of a container.
+// convert also returns the name of the item.
 func listStorage[E, T any](
 	ctx context.Context, c *Client, op, path, prefix string, convert func(E) (string, T),
 ) iter.Seq2[T, error] {
@@ -102,7 +104,7 @@ func listStorage[E, T any](
 	}
 }
 
-// storageTime parses a time of the object storage, which is in UTC and does not say so.
+// storageTime parses a time of the object storage, which is in UTC but has no time zone.
 func storageTime(s string) time.Time {
 	t, _ := time.Parse("2006-01-02T15:04:05", strings.TrimSuffix(s, "Z"))
 	return t

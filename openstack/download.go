@@ -27,15 +27,16 @@ type Reader struct {
 	body      io.ReadCloser
 	hash      hash.Hash
 	read      int64
-	failures  int // to read on, since the last byte
+	failures  int // failed attempts to resume since the last byte arrived
 }
 
 // OpenObject opens an object for reading, or fails with [ErrNotFound]. The context applies to all reads. The caller
 // must close the reader.
 //
-// The reader compares the MD5 of what it has read with the object's MD5. At the end it returns [io.EOF] if they
-// are equal, and otherwise [ErrChecksum]: do not use the data before that. If the connection breaks or
-// delivers nothing for 30 seconds, it reads on over a new one. A read fails after a minute without data.
+// The reader compares the MD5 of what it has read with the object's MD5. At the end it returns
+// [io.EOF] if they are equal, and otherwise [ErrChecksum]: do not use the data before that. If the
+// connection breaks or delivers nothing for 30 seconds, the reader continues over a new connection.
+// A read fails after a minute without data.
 func (c *Client) OpenObject(ctx context.Context, container, name string) (*Reader, error) {
 	if name == "" {
 		return nil, errNoName
@@ -51,7 +52,7 @@ func (c *Client) OpenObject(ctx context.Context, container, name string) (*Reade
 }
 
 func (r *Reader) get(name string, header map[string]string, status int) (*http.Response, error) {
-	header["Accept-Encoding"] = "identity" // the MD5 is that of the stored bytes
+	header["Accept-Encoding"] = "identity" // the MD5 covers the bytes as they are stored
 	ctx := withDelivery(r.ctx, &delivery{stallLimit: downloadStall})
 	return r.client.storage(ctx, r.op(name), http.MethodGet, objectPath(r.container, name), &gophercloud.RequestOpts{
 		MoreHeaders:      header,

@@ -34,7 +34,7 @@ type Error struct {
 	Status int
 	// RequestID identifies the request in the logs of the cloud. Operators ask for it.
 	RequestID string
-	// Message is the explanation of the service, if it sent one.
+	// Message is the explanation of the service, if the reply has an explanation.
 	Message string
 }
 
@@ -70,8 +70,8 @@ func (e *Error) Is(target error) bool {
 
 const opLogin = "log in"
 
-// wrap adds the operation to an error of gophercloud or net/http, and turns replies into an [Error]. If a login
-// failed that the operation waited for, it returns the error of the login.
+// wrap adds the operation to an error of gophercloud or net/http, and turns replies into an [Error].
+// If the operation waited for a login that failed, wrap returns the error of the login.
 func wrap(op string, err error) error {
 	if err == nil {
 		return nil

@@ -30,9 +30,10 @@ type Object struct {
 	Size        int64
 	ContentType string
 	Modified    time.Time
-	// MD5 is the checksum of the content, in hexadecimal. It is empty in lists if the object consists of segments,
-	// and always if another program uploaded it in segments without X-Object-Meta-Md5. Lists show
-	// size and MD5 of a dynamic large object's empty manifest.
+	// MD5 is the checksum of the content, in hexadecimal. For an object that consists of segments,
+	// MD5 is empty in lists. It is always empty if another program has uploaded the object in
+	// segments without X-Object-Meta-Md5. For a dynamic large object, lists show the size and MD5 of
+	// the empty manifest.
 	MD5 string
 	// Header has the headers of the object, for example X-Object-Meta-Color and X-Delete-At. It is nil in lists.
 	Header http.Header
@@ -79,7 +80,8 @@ func newObject(name string, resp *http.Response) Object {
 }
 
 // contentMD5 returns the MD5 of an object's content, or "" if it is unknown. Any program can write
-// anything to md5Header, so it counts only where the cloud has no checksum of its own.
+// anything to md5Header, so contentMD5 uses that header only if the cloud has no checksum of its
+// own.
 func contentMD5(header http.Header) string {
 	switch {
 	case static(header):

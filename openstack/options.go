@@ -18,10 +18,11 @@ import (
 
 // Options are the settings of [Login]. The zero value takes everything from the environment.
 //
-// If AuthURL is set, the fields below it hold the credentials. Otherwise, if Cloud or the variable OS_CLOUD names a
-// cloud, they come from its entry in clouds.yaml, which is searched where the openstack command searches it;
-// variables such as OS_PASSWORD supply those that the entry omits. Otherwise they come from the variables of an openrc
-// file: OS_AUTH_URL, OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME and so on.
+// If AuthURL is set, the fields below it hold the credentials. Otherwise, if Cloud or the variable
+// OS_CLOUD names a cloud, they come from its entry in clouds.yaml, which is searched where the
+// openstack command searches it; variables such as OS_PASSWORD supply the credentials that the entry
+// omits. Otherwise they come from the variables of an openrc file: OS_AUTH_URL, OS_USERNAME,
+// OS_PASSWORD, OS_PROJECT_NAME and so on.
 type Options struct {
 	// Cloud is the name of an entry in clouds.yaml.
 	Cloud string
@@ -51,7 +52,8 @@ type Options struct {
 	// Transport sends all requests. Default: a transport that uses the proxy of HTTPS_PROXY and HTTP_PROXY, and the
 	// certificates of clouds.yaml or OS_CACERT.
 	Transport http.RoundTripper
-	// Logger receives failed logins, and one repeated request a second. Default: slog.Default.
+	// Logger receives failed logins, and at most one retried request per second. Default:
+	// slog.Default.
 	Logger *slog.Logger
 }
 
@@ -67,7 +69,7 @@ type settings struct {
 }
 
 // settings reads and checks the settings. Its errors name settings but do not show their values,
-// because any of them may be a secret in the wrong place.
+// because a user may have put a secret into the wrong setting.
 func (o Options) settings() (settings, error) {
 	p, err := o.profile()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
-// profile holds the settings of a login by their names in clouds.yaml, such as auth_url. The
-// variable of each is its name in capitals after OS_. A profile has no empty values.
+// profile holds the settings of a login by their names in clouds.yaml, such as auth_url. Each
+// setting's environment variable is OS_ plus its name in capitals. A profile has no empty values.
 type profile map[string]string
 
 // settingNames are the settings that this package reads.
@@ -27,7 +27,7 @@ var settingNames = []string{
 	"region_name", "interface", "cacert", "cert", "key", "verify", "insecure", "profile",
 }
 
-// aliases map other names of settings, most of them older, to those in settingNames.
+// aliases map other names of settings, most of them older, to the names in settingNames.
 var aliases = map[string]string{
 	"tenant_name":       "project_name",
 	"tenant_id":         "project_id",
@@ -56,7 +56,8 @@ func newProfile(get func(name string) string) profile {
 }
 
 // set stores a value unless it is empty. Space around a secret may be part of it, so only line ends
-// are removed there: openrc files that were saved on Windows leave one in each variable.
+// are removed there: openrc files that were saved on Windows leave a carriage return in each
+// variable.
 func (p profile) set(name, value string) {
 	if slices.Contains(secretNames, name) {
 		value = strings.TrimRight(value, "\r\n")
@@ -88,9 +89,10 @@ func fromEnvironment() profile {
 	return p
 }
 
-// withEnvironment returns an entry of clouds.yaml together with the variables. They supply the
-// credentials that the entry omits. Unlike with the openstack command, they do not replace its user
-// or project, because they may be left from an openrc file.
+// withEnvironment returns an entry of clouds.yaml merged with the environment variables. The
+// variables supply the credentials that the entry omits. Unlike with the openstack command, the
+// variables do not replace the entry's user or project, because they may be left from an openrc
+// file.
 func (p profile) withEnvironment(env profile) profile {
 	merged := maps.Clone(p)
 	take := func(names ...string) {
@@ -135,7 +137,7 @@ func (p profile) withEnvironment(env profile) profile {
 	return merged
 }
 
-// conflicts reports whether other has one of the settings with a value that p does not have.
+// conflicts reports whether other sets any of the named settings to a different value than p.
 func (p profile) conflicts(other profile, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return other.has(name) && other[name] != p[name] })
 }
@@ -149,7 +151,7 @@ const (
 	byToken
 )
 
-// method returns the method that auth_type names, or else the one for which p has credentials.
+// method returns the method that auth_type names, or else the method for which p has credentials.
 func (p profile) method() (method, error) {
 	switch strings.ToLower(p["auth_type"]) {
 	case "":
@@ -219,7 +221,7 @@ func (p profile) applicationCredential() (gophercloud.AuthOptions, error) {
 	return a, cmp.Or(err, p.require("application_credential_secret"))
 }
 
-// user sets the user of a.
+// user sets the user's fields in the argument a.
 func (p profile) user(a *gophercloud.AuthOptions) error {
 	if a.UserID = p["user_id"]; a.UserID == "" {
 		a.Username = p["username"]
@@ -228,7 +230,7 @@ func (p profile) user(a *gophercloud.AuthOptions) error {
 	return p.require("username", "user_id")
 }
 
-// scope returns what the token is for. An empty scope means the user's default project.
+// scope returns the scope to request for the token. An empty scope means the user's default project.
 func (p profile) scope() (*gophercloud.AuthScope, error) {
 	scope := new(gophercloud.AuthScope)
 	switch {
@@ -282,5 +284,5 @@ func (p profile) require(names ...string) error {
 	return errors.New(strings.Join(described, " or ") + " is missing")
 }
 
-// describe returns the name of a setting with that of its variable.
+// describe returns the name of a setting and the name of its environment variable.
 func describe(name string) string { return name + " (OS_" + strings.ToUpper(name) + ")" }

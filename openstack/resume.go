@@ -22,11 +22,12 @@ const (
 )
 
 // segmentName matches the part of a segment's name after the object's name. It excludes segments of
-// other programs and of other objects, such as a/b below a.
+// other programs and of other objects, such as the segments of a/b when the object is a.
 var segmentName = regexp.MustCompile(`^(\d{8}T\d{6}\.\d{9}Z/)(\d{8}|` + incomplete + `)$`)
 
 // interrupted returns the prefix and the segments of the latest upload of the object that did not
-// complete, or "" if there is none. The segments in use belong to the present object.
+// complete, or "" if there is none. inUse names the segments of the existing object, which are never
+// reused.
 func (u *upload) interrupted(ctx context.Context, inUse []string) (string, map[string]Object, error) {
 	uploads := map[string]map[string]Object{} // by prefix
 	var prefixes, marked, used []string

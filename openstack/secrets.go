@@ -30,8 +30,8 @@ func (s settings) hideSecrets(err error) error {
 	return reply
 }
 
-// withoutSecretPath hides the path in the error of a file that cannot be opened, unless it clearly
-// is one: the setting may hold the content of the file instead of its name.
+// withoutSecretPath hides the path in the error of a file that cannot be opened, unless the text
+// clearly is a path. The setting may hold the content of the file instead of its name.
 func withoutSecretPath(err error) error {
 	failed, ok := errors.AsType[*fs.PathError](err)
 	if !ok {

@@ -11,19 +11,20 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 )
 
-// segmentContainer returns the name of the container that holds the segments of the objects in
-// another one. Other clients use the same name.
+// segmentContainer returns the name of the container that holds the segments of the objects in the
+// given container. Other OpenStack clients use the same name.
 func segmentContainer(container string) string { return container + "_segments" }
 
-// segments returns the names of the segments that an object owns: those below its own name in the
-// container for segments. Segments in other places may be shared with other objects. It returns
-// none if the object does not exist.
+// segments returns the names of the segments that an object owns: the segments below the object's
+// name in the container for segments. Segments in other places may be shared with other objects. It
+// returns none if the object does not exist.
 func (c *Client) segments(ctx context.Context, container, name string) ([]string, error) {
 	if name == "" { // the request would be about the container
 		return nil, errNoName
 	}
 
-	// A link does not own the segments of its target, and an outdated replica lists the wrong ones.
+	// A link does not own the segments of its target, and an outdated Swift replica lists the wrong
+	// segments.
 	op := "get object " + container + "/" + name
 	resp, err := c.storage(ctx, op, http.MethodHead, objectPath(container, name)+"?symlink=get",
 		&gophercloud.RequestOpts{MoreHeaders: newest()})
@@ -42,7 +43,7 @@ func (c *Client) segments(ctx context.Context, container, name string) ([]string
 	return names, err
 }
 
-// newest returns the headers of a request that all replicas must answer.
+// newest returns the headers that make Swift ask all its replicas and answer from the newest.
 func newest() map[string]string { return map[string]string{"X-Newest": "true"} }
 
 // staticSegments reads the manifest of a static large object.
@@ -83,7 +84,8 @@ func (c *Client) dynamicSegments(ctx context.Context, container, name, manifest 
 		if err != nil {
 			return nil, err
 		}
-		// Deeper names may belong to other objects: a/b/… to a/b, although the prefix is a/.
+		// Deeper names may belong to other objects. For example, a/b/1 has the prefix a/, but may be
+		// a segment of a/b.
 		if !strings.Contains(strings.TrimPrefix(segment.Name, prefix), "/") {
 			names = append(names, segment.Name)
 		}
@@ -92,7 +94,8 @@ func (c *Client) dynamicSegments(ctx context.Context, container, name, manifest 
 }
 
 // releaseSegments deletes the former segments of an object that was replaced or deleted. It keeps
-// those that the object still uses, and all of them if an earlier version may need them.
+// the segments that the object still uses, and keeps all segments if an earlier version may need
+// them.
 func (c *Client) releaseSegments(ctx context.Context, container, name string, former []string) {
 	if len(former) == 0 {
 		return

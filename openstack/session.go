@@ -29,7 +29,8 @@ const (
 	// The delay before a request is repeated doubles from minBackoff to maxBackoff.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 5 * time.Second
-	// refusedFor is how long the client does not repeat wrong credentials: that can lock a user out.
+	// refusedFor is how long the client does not retry wrong credentials, because retries can lock a
+	// user out.
 	refusedFor = time.Minute
 )
 
@@ -52,14 +53,14 @@ type session struct {
 	settings settings
 	client   http.Client
 	logger   *slog.Logger
-	ctx      context.Context // of logins; ends with close
+	ctx      context.Context // the context of logins; ends with close
 	stop     context.CancelCauseFunc
 	current  atomic.Pointer[token]
 
 	mu       sync.Mutex
 	latest   *login // nil before the first
 	failures int    // logins that failed since the last success
-	failure  error  // of the last of them
+	failure  error  // the error of the last failed login
 	logins   sync.WaitGroup
 }
 
@@ -87,8 +88,9 @@ func (s *session) close() {
 	s.logins.Wait()
 }
 
-// token returns a token other than refused, which is that of a request that the service answered with 401, or "".
-// It waits for a login if there is no such token, until ctx ends, or for a minute if ctx has no deadline.
+// token returns a token other than refused. The argument refused is the token that a service has
+// just answered with 401, or "". If there is no other token, token waits for a login, until ctx
+// ends, or for a minute if ctx has no deadline.
 func (s *session) token(ctx context.Context, refused string) (*token, error) {
 	if t := s.current.Load(); t.usable(refused) {
 		if time.Now().After(t.renew) {
@@ -117,8 +119,9 @@ func (s *session) token(ctx context.Context, refused string) (*token, error) {
 	}
 }
 
-// login returns the login in progress, and starts one if there is none. It returns nil if the current token needs
-// no replacement, and the latest login if the credentials were refused less than refusedFor ago.
+// login returns the login in progress, and starts one if no login is running. It returns nil if the
+// current token needs no replacement, and the latest login if the credentials were refused less than
+// refusedFor ago.
 func (s *session) login(refused string) *login {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,8 +155,8 @@ func failedLogin(err error) *login {
 	return l
 }
 
-// run logs in once, after waiting. It does not depend on the context of a caller, so that one caller that gives up
-// does not delay the others.
+// run waits, and then logs in once. It does not depend on the context of a caller, so that one
+// caller that gives up does not delay the others.
 func (s *session) run(l *login, wait time.Duration) {
 	defer close(l.done)
 	if l.err = sleep(s.ctx, wait); l.err != nil {
@@ -210,7 +213,7 @@ func (s *session) authenticate(ctx context.Context) (*token, error) {
 	}
 	t := &token{id: provider.Token()}
 	var issued, expires time.Time
-	// Authenticate has decoded the catalogue before, so that it cannot fail here.
+	// Authenticate has decoded the catalogue before, so decoding cannot fail here.
 	switch result := provider.GetAuthResult().(type) {
 	case tokens3.CreateResult:
 		catalog, _ := result.ExtractServiceCatalog()
@@ -236,9 +239,10 @@ func (s *session) authenticate(ctx context.Context) (*token, error) {
 	return t, nil
 }
 
-// lifetime returns when a token expires that was requested at start, and when to replace it, on the clock of this
-// machine. The times issued and expires are on the clock of the identity service, which may differ. If they are
-// missing, services tell by answering with 401.
+// lifetime returns when a token expires and when to replace it, on this machine's clock. The token
+// was requested at start. The times issued and expires are on the clock of the identity service,
+// which may differ. If they are missing, the client learns of the expiry when a service answers with
+// 401.
 func lifetime(start, issued, expires time.Time) (end, renew time.Time) {
 	life := expires.Sub(issued)
 	if issued.IsZero() || life <= 0 {
@@ -258,13 +262,13 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// backoff returns the delay after a number of earlier failures. It is random, so that the programs of a cluster do
-// not all return at the same moment.
+// backoff returns the delay after a number of earlier failures. It is random, so that the programs
+// of a cluster do not all retry at the same moment.
 func backoff(failures int) time.Duration {
 	return retry.Jitter(retry.Backoff{Min: minBackoff, Max: maxBackoff}.After(failures + 1))
 }
 
-// sleep waits for d, or until ctx ends, whose cause it returns then.
+// sleep waits for d. If ctx ends first, it returns the cause.
 func sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return context.Cause(ctx)

@@ -53,7 +53,7 @@ func (p profile) roots(files *certfile.Reader) (*x509.CertPool, error) {
 	return files.Roots(path)
 }
 
-// clientCertificate reads cert and key. Without key, the file of cert holds both.
+// clientCertificate reads cert and key. If key is not set, the file named by cert holds both.
 func (p profile) clientCertificate(files *certfile.Reader) (*tls.Certificate, error) {
 	cert, err := p.path("cert")
 	if err != nil {

@@ -17,10 +17,12 @@ import (
 
 const (
 	tokenHeader = "X-Auth-Token"
-	// placeholder is the token that gophercloud sees. authTransport replaces it by the current one, so that
-	// gophercloud takes no part in logins, but still removes the header from redirects to other hosts.
+	// placeholder is the token that gophercloud sees. authTransport replaces it with the current
+	// token. So gophercloud takes no part in logins, but still removes the header from redirects to
+	// other hosts.
 	placeholder = "current"
-	// maxFailures is how often a request is sent that fails with 500, or with 401 although its token is new.
+	// maxFailures limits the attempts of a request that fails with 500, or that fails with 401
+	// although its token is new.
 	maxFailures = 3
 	// statusRateLimited is Swift's equivalent of 429.
 	statusRateLimited = 498
@@ -39,7 +41,7 @@ type delivery struct {
 	stallLimit time.Duration
 
 	// maybeDone is set if any attempt has or may have taken effect. The last reply does not show
-	// that: a service can refuse the repetition of a request that it has executed.
+	// that: a service can refuse the retry of a request that it has already executed.
 	maybeDone bool
 }
 
@@ -55,7 +57,7 @@ type authTransport struct {
 	session *session
 	next    http.RoundTripper
 	logger  *slog.Logger
-	warned  atomic.Int64 // Unix time of the latest warning: one a second is enough
+	warned  atomic.Int64 // Unix time of the latest warning; at most one warning is logged per second
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -90,7 +92,7 @@ func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		switch classify(idempotent, resp, err) {
 		case final:
 			if unknown && err == nil && req.Method == http.MethodDelete && resp.StatusCode == http.StatusNotFound {
-				resp.StatusCode = http.StatusNoContent // an earlier request has deleted it
+				resp.StatusCode = http.StatusNoContent // an earlier attempt has deleted the resource
 			}
 			return resp, err
 		case unauthorized:
@@ -170,9 +172,10 @@ const (
 	unavailable                 // send it again, as long as there is time
 )
 
-// classify returns the outcome of a request. A request without a reply, or with the status of a gateway that got
-// none, may have taken effect: it is sent again only if that does not change the result. 429, 498 and 503 ask for
-// another attempt; services also answer 503 if they cannot ask the identity service about a token.
+// classify returns the outcome of a request. A request without a reply, or whose gateway got no
+// reply, may have taken effect. It is sent again only if a retry does not change the result. 429,
+// 498 and 503 ask for another attempt; services also answer 503 if they cannot ask the identity
+// service about a token.
 func classify(idempotent bool, resp *http.Response, err error) outcome {
 	if err != nil {
 		if idempotent || rejected(nil, err) {
@@ -197,8 +200,9 @@ func classify(idempotent bool, resp *http.Response, err error) outcome {
 	return final
 }
 
-// rejected reports whether an attempt has certainly had no effect. No status from 500 on proves
-// that: Swift answers 503 if too few replicas have stored an object, and those that have spread it.
+// rejected reports whether an attempt has certainly had no effect. A status of 500 or above never
+// proves that. For example, Swift answers 503 if too few replicas have stored an object, but those
+// replicas then copy the object to the others.
 func rejected(resp *http.Response, err error) bool {
 	if err != nil {
 		dial, ok := errors.AsType[*net.OpError](err)

@@ -23,8 +23,9 @@ import (
 
 const (
 	defaultSegmentSize = 64 << 20
-	maxSegments        = 1000 // of one object, in a cloud with default settings
-	// cleanUpFor limits how long an upload whose context has ended deletes its segments.
+	maxSegments        = 1000 // per object, in a cloud with default settings
+	// cleanUpFor limits how long an upload may take to delete its segments after its context has
+	// ended.
 	cleanUpFor = 10 * time.Second
 )
 
@@ -36,12 +37,14 @@ type UploadOptions struct {
 	// Header has headers of the Object Storage API, for example X-Delete-After: "3600", or X-Object-Meta-Color:
 	// "red".
 	Header map[string]string
-	// SegmentSize is the number of bytes from which on an object is stored in segments of this size. An upload
-	// needs about twice as much memory. Default: 64 MiB. Objects have at most 1000 segments.
+	// SegmentSize is the size of a segment in bytes. An object of this size or more is stored in
+	// segments. An upload needs about twice as much memory. Default: 64 MiB. Objects have at most
+	// 1000 segments.
 	SegmentSize int64
-	// Resume continues the latest interrupted upload of the same object: segments that the cloud has already are
-	// not sent again. If this upload fails, its segments stay for the next one. Do not set Resume while another
-	// upload of the same object is in progress. Resume within a day if the object has a header X-Delete-After.
+	// Resume continues the latest interrupted upload of the same object: segments that the cloud has
+	// already are not sent again. If this upload fails, its segments stay for the next attempt. Do
+	// not set Resume while another upload of the same object is in progress. Resume within a day if
+	// the object has a header X-Delete-After.
 	Resume bool
 	// Progress, if not nil, is called with the number of bytes that have been sent. The number can decrease if a
 	// segment is sent again. The calls come from other goroutines and must not block.
@@ -51,11 +54,12 @@ type UploadOptions struct {
 // Upload stores everything that r returns as an object, and replaces the object if it exists. The container must
 // exist.
 //
-// The cloud compares the MD5 of what arrives with the MD5 of what was read. If they differ, Upload fails with
-// [ErrChecksum], and the object is as it was before. The object appears when all of it has arrived. Large objects
-// are stored in segments, in a container whose name ends in _segments, which Upload creates. If the upload of a
-// large object fails, it deletes the segments, which can take a few seconds after the end of ctx. They stay
-// if the object may exist although Upload fails, for example after a gateway has timed out.
+// The cloud compares the MD5 of what arrives with the MD5 of what was read. If they differ, Upload
+// fails with [ErrChecksum], and the object is as it was before. The object appears when all of it
+// has arrived. Large objects are stored in segments, in a container whose name ends in _segments,
+// which Upload creates. If the upload of a large object fails, it deletes the segments, which can
+// take a few seconds after the end of ctx. The segments stay if the object may exist despite the
+// error, for example after a gateway has timed out.
 //
 // The segments of a replaced object are deleted, unless the container keeps versions.
 func (c *Client) Upload(ctx context.Context, container, name string, r io.Reader, opts UploadOptions) (Object, error) {
@@ -94,10 +98,10 @@ type upload struct {
 	client          *Client
 	container, name string
 	opts            UploadOptions
-	whole           hash.Hash // of everything that was read
+	whole           hash.Hash // the hash of everything that was read
 	sent            int64
 
-	// Of large objects:
+	// These fields are only for large objects.
 	versioned bool     // the container keeps versions
 	stored    []string // segments that this call has sent, and that no manifest can refer to
 }
@@ -113,8 +117,8 @@ func (u *upload) op() string { return "upload object " + u.container + "/" + u.n
 
 func (u *upload) objectPath() string { return objectPath(u.container, u.name) }
 
-// read returns the next segment, which is shorter than the others at the end. Each has a buffer of its own, because
-// the transport may still read an earlier one.
+// read returns the next segment, which may be short if it is the last. Each segment has its own
+// buffer, because the transport may still be reading an earlier segment.
 func (u *upload) read(r io.Reader) ([]byte, error) {
 	var segment bytes.Buffer
 	if _, err := io.CopyN(io.MultiWriter(&segment, u.whole), r, u.opts.SegmentSize); err != nil && err != io.EOF {
@@ -132,7 +136,9 @@ func (u *upload) header() map[string]string {
 	return header
 }
 
-// segmentHeader returns the headers of a segment: it expires with the object, or, since it is older, a day later.
+// segmentHeader returns the headers of a segment. If the object has a fixed expiry time, the segment
+// expires with it. If the object has a relative lifetime, the segment gets one more day, because it
+// is uploaded earlier.
 func (u *upload) segmentHeader() map[string]string {
 	header := map[string]string{}
 	for name, value := range u.opts.Header {
@@ -147,14 +153,14 @@ func (u *upload) segmentHeader() map[string]string {
 	return header
 }
 
-// put stores data and compares its MD5 with that of the reply. Clouds refuse an object whose MD5 is not that of the
-// request's ETag.
+// put stores data, and compares the data's MD5 with the MD5 in the reply. Clouds also refuse an
+// object whose MD5 differs from the request's ETag.
 func (u *upload) put(ctx context.Context, path string, data []byte, header map[string]string) error {
 	digest := md5.Sum(data)
 	want := hex.EncodeToString(digest[:])
 	header["Etag"] = want
 	if len(data) > 1<<20 {
-		header["Expect"] = "100-continue" // a refused token costs no transfer
+		header["Expect"] = "100-continue" // if the token is refused, the body is not sent
 	}
 
 	sending := new(delivery)
@@ -173,7 +179,8 @@ func (u *upload) put(ctx context.Context, path string, data []byte, header map[s
 		return err
 	}
 
-	// A reply without an MD5 is no evidence of damage, and 202 is about a newer object.
+	// A reply without an MD5 does not indicate damage. The status 202 means that a newer object
+	// exists, so its ETag is not about this upload.
 	if got := etag(resp.Header); got != "" && got != want && resp.StatusCode == http.StatusCreated {
 		err := u.client.deleteCurrent(ctx, "delete the damaged object "+path, u.container, path)
 		return errors.Join(fmt.Errorf("openstack: %s: %w: sent %s, the cloud has %s", u.op(), ErrChecksum, want, got), err)
@@ -182,8 +189,8 @@ func (u *upload) put(ctx context.Context, path string, data []byte, header map[s
 	return nil
 }
 
-// large stores an object in segments, of which data is the first. It returns the segments that are not needed any
-// more, among them those of the object that it replaces.
+// large stores an object in segments, of which data is the first segment. It returns the segments
+// that are not needed any more, including the segments of the object that it replaces.
 func (u *upload) large(ctx context.Context, r io.Reader, data []byte, replaced []string) (unused []string, err error) {
 	defer func() {
 		if err != nil && !u.opts.Resume {
@@ -230,15 +237,15 @@ func (u *upload) large(ctx context.Context, r io.Reader, data []byte, replaced [
 	}
 
 	surplus := slices.Collect(maps.Keys(existing))
-	if u.versioned { // they were marked as incomplete, so no version has them
+	if u.versioned { // the segments were marked as incomplete, so no version uses them
 		u.client.deleteSegments(ctx, u.container, surplus)
 		return nil, nil
 	}
 	return append(replaced, surplus...), nil
 }
 
-// begin returns the prefix for the names of the segments, and those that exist already. The
-// segments in use belong to the present object.
+// begin returns the prefix for the names of the segments, and the segments that already exist. The
+// segments of the existing object are never reused.
 func (u *upload) begin(ctx context.Context, inUse []string) (prefix string, existing map[string]Object, err error) {
 	mode, err := u.client.versioning(ctx, u.container)
 	if err != nil {
@@ -256,7 +263,7 @@ func (u *upload) begin(ctx context.Context, inUse []string) (prefix string, exis
 	}
 
 	// The prefix is unique, so that concurrent uploads of the same object do not share segments. It
-	// is a time, so that the latest is the last in a list.
+	// contains the time, so that the latest upload comes last in a listing.
 	prefix = cmp.Or(prefix, u.name+"/"+time.Now().UTC().Format(uploadTime)+"/")
 	return prefix, existing, u.markIncomplete(ctx, prefix)
 }

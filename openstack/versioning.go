@@ -26,7 +26,8 @@ const (
 func (c *Client) versioning(ctx context.Context, container string) (versioning, error) {
 	resp, err := c.storage(ctx, "get container "+container, http.MethodHead, objectPath(container, ""), &gophercloud.RequestOpts{
 		OkCodes: []int{http.StatusOK, http.StatusNoContent},
-		// Swift 2.30 sends an empty chunk after this reply, which would spoil the next one.
+		// Swift 2.30 sends an empty chunk after this reply, which would corrupt the next reply on
+		// the connection.
 		MoreHeaders: map[string]string{"Connection": "close"},
 	})
 	if reply, ok := errors.AsType[*Error](err); ok && reply.Status == http.StatusForbidden {

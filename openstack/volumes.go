@@ -28,7 +28,8 @@ type VolumeOptions struct {
 	Type             string
 	AvailabilityZone string
 	Metadata         map[string]string
-	// ImageID, or SnapshotID, is what the volume starts with. Default: nothing.
+	// ImageID, or SnapshotID, names the initial content of the volume. By default, the volume is
+	// empty.
 	ImageID, SnapshotID string
 }
 

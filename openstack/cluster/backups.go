@@ -26,23 +26,23 @@ var ErrNoBackup = errors.New("cluster: no such backup")
 // Backups are copies of a cluster's state in a container of the object storage. Client, Container and Cluster are
 // required.
 //
-// Backups contain all values and are not encrypted: nobody else should have access to the container.
+// Backups contain all values and are not encrypted: restrict access to the container.
 type Backups struct {
 	Client    *openstack.Client
-	Container string // is created if necessary
-	Cluster   string // the name of the cluster, with which the names of its backups begin
+	Container string // created if necessary
+	Cluster   string // the name of the cluster; the names of its backups begin with it
 
-	// Keep is the number of backups that stay however old they are. 0 means [DefaultKeep], and a negative number none.
-	// Older ones stay for MaxAge.
+	// Keep is how many of the latest backups are kept, however old they are. 0 means [DefaultKeep],
+	// and a negative number means none. Further backups are kept for MaxAge.
 	Keep   int
 	MaxAge time.Duration
 }
 
 // Backup is a backup in the container.
 type Backup struct {
-	Name string    `json:"name"` // of the object
+	Name string    `json:"name"` // the name of the object
 	Size int64     `json:"size"` // in bytes
-	Time time.Time `json:"time"` // when it began
+	Time time.Time `json:"time"` // when the backup began
 }
 
 // Source is a *kith.Node, or a *client.Client of an agent.
@@ -50,9 +50,9 @@ type Source interface {
 	Backup(ctx context.Context, w io.Writer) error
 }
 
-// Take makes a backup, and then deletes those that are neither among the latest nor young enough. It blocks until that
-// is done or ctx ends. It needs space for a temporary file. The cloud compares checksums; what did not arrive
-// completely is no backup and leaves nothing behind.
+// Take makes a backup, and then deletes the backups that neither Keep nor MaxAge protects. It blocks
+// until that is done or ctx ends. It needs space for a temporary file. The cloud compares checksums,
+// so an incomplete upload does not become a backup and leaves nothing behind.
 //
 // If only the deletion fails, Take returns the backup with an error.
 func (b Backups) Take(ctx context.Context, source Source) (Backup, error) {
@@ -72,8 +72,8 @@ func (b Backups) series() backups.Series {
 	}
 }
 
-// Handler returns a function that takes a backup and replies with a [Backup] as JSON. Package cron can call it, once
-// per cluster at each time:
+// Handler returns a function that takes a backup and replies with a [Backup] as JSON. Package cron
+// can call it, on one node of the cluster at each scheduled time:
 //
 //	err := node.Handle("backup", backups.Handler(node))
 //	…

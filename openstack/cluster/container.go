@@ -9,14 +9,15 @@ import (
 	"github.com/kith-go/kith/openstack"
 )
 
-// container is a container of the object storage as a store of backups.
+// container stores backups in a container of the object storage.
 type container struct {
 	client *openstack.Client
 	name   string
 }
 
-// Put creates the container if necessary, and uploads an object. It makes a file first: a node
-// needs memory until the backup is written, and agents do not wait for slow readers.
+// Put creates the container if necessary, and uploads an object. It writes the backup to a temporary
+// file first, because a node holds extra memory until the backup is written, and agents do not wait
+// for slow readers.
 func (c container) Put(ctx context.Context, name string, write func(io.Writer) error) (int64, error) {
 	if err := c.client.CreateContainer(ctx, c.name, nil); err != nil {
 		return 0, err

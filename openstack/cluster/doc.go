@@ -4,7 +4,8 @@
 //   - A [FloatingIP] follows the leader of a group.
 //   - [Backups] are copies of the replicated state in object storage.
 //
-// All of them share the login of an [openstack.Client]. Beside an agent, the command kith-openstack does the same.
+// All of them share the login of an [openstack.Client]. If you run kith as an agent, the command
+// kith-openstack offers the same features.
 //
 // # Peers
 //

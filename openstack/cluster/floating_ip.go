@@ -25,12 +25,12 @@ import (
 )
 
 const (
-	// associateTimeout is how long a leader tries to get the floating IP before it lets another node lead, which may
-	// reach the cloud.
+	// associateTimeout is how long a leader tries to get the floating IP before it lets another node
+	// lead. That node may be able to reach the cloud.
 	associateTimeout = 10 * time.Second
-	// leadDelay is the time after which it joins the group again.
+	// leadDelay is how long such a leader waits before it joins the group again.
 	leadDelay = 2 * time.Second
-	// keyPrefix is that of the keys that name the node which has a floating IP.
+	// keyPrefix is the prefix of the keys that record which node has a floating IP.
 	keyPrefix = "floating-ip/"
 	// ifMatch is the extension of the network service that makes updates conditional on a revision. All releases since
 	// 2017 have it.
@@ -48,13 +48,14 @@ type FloatingIP struct {
 	// list.
 	FixedIP string
 	// Network is the name or ID of this server's network. It is needed only if ports in several
-	// networks have FixedIP, and neither this machine's MAC addresses nor the routers identify one.
+	// networks have FixedIP, and neither this machine's MAC addresses nor the routers identify a
+	// single port.
 	Network string
 	// Logger receives failures of Lead. Nil means slog.Default().
 	Logger *slog.Logger
 }
 
-// Node is what [FloatingIP.Lead] uses of a *kith.Node.
+// Node is the subset of *kith.Node's methods that [FloatingIP.Lead] uses.
 type Node interface {
 	Name() string
 	Self() *peers.Peer
@@ -62,9 +63,9 @@ type Node interface {
 	KV() *kv.Store
 }
 
-// Lead joins a group and runs fn while this node is its leader and has the floating IP. It does what [group.Group.Lead]
-// does, and associates the address with this server before each run of fn. If that fails for ten seconds, another node
-// leads, and this one joins the group again.
+// Lead joins a group and runs fn while this node is its leader and has the floating IP. It does what
+// [group.Group.Lead] does, and associates the address with this server before each run of fn. If
+// that fails for ten seconds, another node leads, and this node joins the group again.
 //
 // The address stays where it is when fn returns, until the next leader takes it. The key floating-ip/ADDRESS contains
 // the name of the node.
@@ -121,8 +122,8 @@ func (f FloatingIP) Leader(node Node, fn func(context.Context) error) func(conte
 func (f FloatingIP) follow(ctx context.Context, node Node, port string) error {
 	ctx, cancel := context.WithTimeout(ctx, associateTimeout)
 	defer cancel()
-	// The revision of a write that only the leader can make grows with each leader. With group.ByPID,
-	// the member's own token does so only from feature level 7 on.
+	// The revision of a write that only the leader can make grows with each leader. With
+	// group.ByPID, the member's own token grows with each leader only from feature level 7 on.
 	token, err := node.KV().Set(ctx, keyPrefix+f.Address, []byte(node.Name()), kv.IfHeld(group.MemberOf(ctx)))
 	if err != nil {
 		return err
@@ -130,12 +131,13 @@ func (f FloatingIP) follow(ctx context.Context, node Node, port string) error {
 	return f.associate(ctx, port, uint64(token))
 }
 
-// Associate associates the address with this server, unless a holder with a higher token had it: then the error
-// contains a *lock.StaleTokenError. It is for programs that are no nodes, such as the commands of kith run, which find
-// the token in $KITH_TOKEN. FixedIP is required. Do not use it for an address that Lead is used for.
+// Associate associates the address with this server, unless a holder with a higher token has had the
+// address. In that case the error contains a *lock.StaleTokenError. Associate is for programs that
+// are not nodes, such as the commands of kith run, which find the token in $KITH_TOKEN. FixedIP is
+// required. Do not use it for an address that Lead is used for.
 //
-// Associate blocks until the network service has confirmed the association, or until ctx ends. If the address has the
-// token and the server already, nothing is changed.
+// Associate blocks until the network service has confirmed the association, or until ctx ends. If
+// the address already has this token and this server, nothing is changed.
 func (f FloatingIP) Associate(ctx context.Context, token uint64) error {
 	port, err := f.port(ctx)
 	if err == nil {
@@ -151,8 +153,8 @@ func (f FloatingIP) wrap(err error) error {
 	return err
 }
 
-// port returns the ID of this server's port. It also checks everything else that lasting errors of associate would
-// depend on.
+// port returns the ID of this server's port. It also checks for the other conditions that would make
+// associate fail permanently.
 func (f FloatingIP) port(ctx context.Context) (string, error) {
 	client, err := f.Client.Service(ctx, "network")
 	if err != nil {
@@ -175,7 +177,8 @@ func (f FloatingIP) port(ctx context.Context) (string, error) {
 		return "", err
 	}
 
-	// An address with a token moves on when its group has another leader.
+	// Another address that kith manages is no obstacle, because it moves away when its group gets
+	// another leader.
 	other, err := f.rival(ctx, client, ip, port)
 	if err == nil && other != nil && !tokenText.MatchString(other.Description) {
 		err = occupied(other)
@@ -250,7 +253,7 @@ func (f FloatingIP) associate(ctx context.Context, port string, token uint64) er
 			PortID: &port, FixedIP: f.FixedIP, Description: &description, RevisionNumber: &ip.RevisionNumber,
 		}).Err
 		if gophercloud.ResponseCodeIs(err, http.StatusConflict) {
-			if other, _ := f.rival(ctx, client, ip, port); other != nil { // otherwise the reply says more
+			if other, _ := f.rival(ctx, client, ip, port); other != nil { // otherwise the cloud's reply is more informative
 				return occupied(other)
 			}
 		}
@@ -269,6 +272,6 @@ func fence(description string, token uint64) (former uint64, fenced string) {
 	if match == nil {
 		return 0, strings.TrimSpace(description + " " + text)
 	}
-	former, _ = strconv.ParseUint(description[match[2]:match[3]], 10, 64) // digits; the highest number if there are too many
+	former, _ = strconv.ParseUint(description[match[2]:match[3]], 10, 64) // the text has only digits; an overflow yields the highest number
 	return former, description[:match[0]] + text + description[match[1]:]
 }

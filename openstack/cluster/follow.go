@@ -17,17 +17,19 @@ import (
 // retryDelay is the time between attempts to write the first peers file.
 const retryDelay = time.Second
 
-// Follow writes the list of peers to the file at path, and again whenever the servers have changed, until ctx ends or
-// stop is called. Pass the file to the node, as Config.PeersPath or $PEERS_PATH: it watches the file, so servers that
-// are created join the cluster, and servers that are deleted leave it.
+// Follow writes the list of peers to the file at path, and again whenever the servers have changed,
+// until ctx ends or stop is called. Pass the file to the node, as Config.PeersPath or $PEERS_PATH:
+// the node watches the file, so servers that are created join the cluster, and servers that are
+// deleted leave it.
 //
-// Follow blocks until there is a file. If the cloud does not answer, that is the one from the last run. Without one,
-// Follow tries again until ctx ends, and then returns an error with the last reason. While the list is incomplete or
-// invalid, the file stays as it is. A peer is removed only after the cloud has confirmed that its server is gone; for
-// that, Follow keeps the IDs of the servers in a second file, whose name is path with .ids appended.
+// Follow blocks until there is a file. If the cloud does not answer, the file from the last run is
+// used. If there is no such file, Follow tries again until ctx ends, and then returns an error with
+// the last reason. While the list is incomplete or invalid, the file stays as it is. A peer is
+// removed only after the cloud has confirmed that its server is gone; for that, Follow keeps the IDs
+// of the servers in a second file, whose name is path with .ids appended.
 //
-// stop waits until the file is not written any more. Other changes of the file are not undone before the servers
-// change.
+// stop waits until the file is not written any more. If another program changes the file, Follow
+// does not undo that change until the servers change.
 func (s Servers) Follow(ctx context.Context, path string) (stop func(), err error) {
 	f := follower{Servers: s, path: path}
 	f.Logger = cmp.Or(s.Logger, slog.Default())
@@ -60,9 +62,9 @@ func exists(path string) bool {
 type follower struct {
 	Servers
 	path string
-	last *peers.Peers // that was written, nil before the first time
-	ids  serverIDs    // of last
-	err  error        // of the last attempt
+	last *peers.Peers // the list that was written last; nil before the first write
+	ids  serverIDs    // the server IDs of the peers in last
+	err  error        // the error of the last attempt
 }
 
 // update writes the file if the servers have changed. It returns false if that fails, and logs each reason once.

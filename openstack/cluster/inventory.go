@@ -17,10 +17,10 @@ import (
 )
 
 // partialResults is the version of the compute service, from 2019, that also lists servers whose
-// details it cannot read at the moment. Earlier ones leave them out.
+// details it cannot read at the moment. Earlier versions omit such servers.
 const partialResults = "2.69"
 
-// server is what this package reads of a server.
+// server has the fields of a server that this package reads.
 type server struct {
 	ID        string
 	Project   string `json:"tenant_id"`
@@ -69,7 +69,7 @@ func listServers(ctx context.Context, client *openstack.Client) (*inventory, err
 
 		next, err := page.NextPageURL()
 		inv.paged = inv.paged || next != ""
-		return !slices.ContainsFunc(listed, server.unreadable), err // later pages may fail then
+		return !slices.ContainsFunc(listed, server.unreadable), err // with an unreadable server, later pages may fail
 	})
 	return inv, err
 }
@@ -106,7 +106,8 @@ func (inv *inventory) confirm(ctx context.Context, ids []string) error {
 }
 
 // attachedServers returns the IDs of the project's servers according to the network service, which
-// has no cells. It returns none if the user has no access to such a service.
+// is not affected by a cell that is down. It returns none if the user has no access to such a
+// service.
 func attachedServers(ctx context.Context, client *openstack.Client, project string) ([]string, error) {
 	network, err := client.Service(ctx, "network")
 	if _, none := errors.AsType[*gophercloud.ErrEndpointNotFound](err); none {

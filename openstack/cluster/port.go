@@ -15,9 +15,9 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 )
 
-// findPort returns the ID of this server's port. Networks may overlap, so several ports can have
-// its fixed address. Then it is the one with a MAC address of this machine, or else the only one
-// that the floating IP can reach.
+// findPort returns the ID of this server's port. Networks may overlap, so several ports can have its
+// fixed address. In that case findPort picks the port with a MAC address of this machine, or else
+// the only port that the floating IP can reach.
 func (f FloatingIP) findPort(ctx context.Context, client *gophercloud.ServiceClient, ip *floatingips.FloatingIP) (string, error) {
 	found, err := listPorts(ctx, client, ports.ListOpts{FixedIPs: []ports.FixedIPOpts{{IPAddress: f.FixedIP}}})
 	if err != nil {
@@ -63,7 +63,7 @@ func (f FloatingIP) findPort(ctx context.Context, client *gophercloud.ServiceCli
 	return "", fmt.Errorf("%w: set Network (--network) to one of the networks %s", err, strings.Join(ids, ", "))
 }
 
-// prefer returns the ports that match, or all of them if none does.
+// prefer returns the ports that match, or all of them if no port matches.
 func prefer(all []ports.Port, match func(ports.Port) bool) []ports.Port {
 	if !slices.ContainsFunc(all, match) {
 		return all

@@ -15,8 +15,8 @@ type serverIDs map[string]string
 
 func idsPath(peersPath string) string { return peersPath + ".ids" }
 
-// loadIDs returns the IDs beside a peers file. If they cannot be read it returns none, which is
-// safe: peers without an ID are removed only if the list of servers is certainly complete.
+// loadIDs returns the IDs from the file beside a peers file. If they cannot be read it returns none,
+// which is safe: peers without an ID are removed only if the list of servers is certainly complete.
 func loadIDs(peersPath string) serverIDs {
 	var ids serverIDs
 	data, err := os.ReadFile(idsPath(peersPath))

@@ -35,22 +35,22 @@ const (
 	requestTimeout = 10 * time.Second
 )
 
-// ErrIncomplete is returned while the cloud does not know all servers of a cluster: one of them is being built, has no
-// address, or is in a part of the cloud that does not answer.
+// ErrIncomplete is returned while the cloud cannot describe all servers of a cluster, because a
+// server is being built, has no address, or is in a part of the cloud that does not answer.
 var ErrIncomplete = errors.New("the list of servers is incomplete")
 
 // Servers are the peers of a cluster: the servers of a project whose metadata contains kith-cluster=NAME. Client and
 // Cluster are required.
 //
-// A peer has the name of its server. Its message port is in the metadata kith-port, and its precedence ID in
-// kith-pid. Without that, the precedence ID is a number made from the server's ID, so that it is the same wherever the
-// list is made.
+// A peer has the name of its server. Its message port is in the metadata kith-port, and its
+// precedence ID in kith-pid. Without kith-pid, the precedence ID is derived from the server's ID, so
+// that every node computes the same list.
 type Servers struct {
 	Client  *openstack.Client
-	Cluster string // NAME; the list also names the cluster so
+	Cluster string // NAME; also the cluster's name in the peers list
 
-	// Network is the name of the network in which the peers reach each other. It is required if a server has fixed
-	// addresses in several ones.
+	// Network is the name of the network in which the peers reach each other. It is required if a
+	// server has fixed addresses in several networks.
 	Network string
 	// Port is the message port of servers without the metadata kith-port. 0 means [DefaultPort].
 	Port uint16
@@ -69,8 +69,9 @@ func (s Servers) Peers(ctx context.Context) (*peers.Peers, error) {
 	return list, err
 }
 
-// next returns the list that follows one with the known peers, and the IDs of its servers. A known
-// peer is absent from it only if the cloud has confirmed that. Its ID may be "".
+// next returns the current list and the IDs of its servers, given the peers known from the previous
+// list. It omits a known peer only if the cloud has confirmed that its server is gone. The ID of a
+// known peer may be "".
 func (s Servers) next(ctx context.Context, known serverIDs) (list *peers.Peers, ids serverIDs, err error) {
 	inv, err := s.inventory(ctx, known)
 	if err == nil {
@@ -85,7 +86,8 @@ func (s Servers) next(ctx context.Context, known serverIDs) (list *peers.Peers, 
 	return list, ids, nil
 }
 
-// inventory lists the servers of the project, and asks for those that the list may have omitted.
+// inventory lists the servers of the project, and asks for the servers that the list may have
+// omitted.
 func (s Servers) inventory(ctx context.Context, known serverIDs) (*inventory, error) {
 	inv, err := listServers(ctx, s.Client)
 	if err != nil || slices.ContainsFunc(inv.servers, server.unreadable) {
@@ -122,7 +124,7 @@ func (s Servers) peers(all []server) (*peers.Peers, serverIDs, error) {
 			return nil, nil, fmt.Errorf("%w: the cloud cannot read %s at the moment", ErrIncomplete, server.ID)
 		case server.Metadata[metadataCluster] != s.Cluster:
 			continue
-		case len(server.Addresses) == 0 && server.Status == "ERROR": // it was never built
+		case len(server.Addresses) == 0 && server.Status == "ERROR": // the server was never built
 			continue
 		}
 
@@ -164,7 +166,8 @@ func (s Servers) peer(server server) (*peers.Peer, error) {
 	return p, nil
 }
 
-// address returns the address of a server in the network of the peers: the lowest one, IPv4 first.
+// address returns the address of a server in the network of the peers: the lowest address,
+// preferring IPv4.
 func (s Servers) address(server server) (netip.Addr, error) {
 	var found []netip.Addr
 	var networks []string
@@ -192,9 +195,9 @@ func (s Servers) address(server server) (netip.Addr, error) {
 	return slices.MinFunc(found, netip.Addr.Compare), nil
 }
 
-// Contacts returns the control ports of the servers as Config.Join of package kith and kith agent --join take them. A
-// new node that has no peers file, and whose own server does not have the metadata, joins the cluster with their help.
-// It blocks and fails as [Servers.Peers] does.
+// Contacts returns the control ports of the servers in the form that kith's Config.Join and "kith
+// agent --join" accept. A new node that has no peers file, and whose own server does not have the
+// metadata, joins the cluster through these addresses. It blocks and fails as [Servers.Peers] does.
 func (s Servers) Contacts(ctx context.Context) (string, error) {
 	list, err := s.Peers(ctx)
 	if err != nil {

@@ -48,7 +48,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return 0
 }
 
-// app is what the commands share.
+// app is the state that the commands share.
 type app struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
@@ -58,7 +58,7 @@ type app struct {
 	timeout time.Duration
 	asJSON  bool
 
-	// Of the command that runs.
+	// These fields belong to the running command.
 	ctx    context.Context
 	client *openstack.Client
 }
@@ -135,7 +135,8 @@ func (a *app) command(use, short string, args cobra.PositionalArgs, run func(arg
 	}}
 }
 
-// each returns a function for command that calls run with each argument, until one fails.
+// each returns a function to pass to command. That function calls run with each argument, until a
+// call fails.
 func each(a *app, run func(client *openstack.Client, ctx context.Context, arg string) error) func([]string) error {
 	return func(args []string) error {
 		for _, arg := range args {
@@ -180,7 +181,7 @@ func columns(values []any) []string {
 	return columns
 }
 
-// printItem prints what a command created: one value, or JSON.
+// printItem prints the item that a command has created, as one value or as JSON.
 func (a *app) printItem(item, value any) error {
 	if a.asJSON {
 		return json.NewEncoder(a.stdout).Encode(item)

@@ -136,7 +136,7 @@ func (a *app) objectDownload() *cobra.Command {
 }
 
 // save writes everything that r returns to a file, which appears when it is complete. A new file
-// gets mode 0600; one that exists keeps its permissions, owner and ACL.
+// gets mode 0600; an existing file keeps its permissions, owner and ACL.
 func save(name string, r io.Reader) error {
 	var perm os.FileMode
 	if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) {

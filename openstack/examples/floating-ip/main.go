@@ -1,7 +1,8 @@
-// Command floating-ip is a service at a floating IP that moves to another replica when the one that serves dies.
+// Command floating-ip is a service at a floating IP that moves to another replica when the serving
+// replica dies.
 //
-// All replicas run in servers of one OpenStack project. The credentials come from the OS_* variables, and the other
-// replicas from peers.json.
+// All replicas run in servers of one OpenStack project. The credentials come from the OS_*
+// variables, and the list of replicas comes from peers.json.
 package main
 
 import (
@@ -22,7 +23,7 @@ func main() {
 	flag.Parse()
 
 	if err := run(*name, *address); err != nil {
-		log.Fatal(err) // only here, because it skips deferred calls
+		log.Fatal(err) // only here, because log.Fatal skips deferred calls
 	}
 }
 

@@ -27,17 +27,18 @@ const (
 
 // Cloud is a cloud with one project. Set the exported fields before its first use.
 type Cloud struct {
-	// URL is that of the cloud. The identity service is at URL+"/identity".
+	// URL is the base URL of the cloud. The identity service is at URL+"/identity".
 	URL string
 	// Lifetime of tokens. Default: an hour.
 	Lifetime time.Duration
-	// Intercept, if not nil, is called for each request. If it returns true, it has answered.
+	// Intercept, if not nil, is called for each request. If it returns true, it has answered the
+	// request.
 	Intercept func(w http.ResponseWriter, r *http.Request) bool
 
 	mux *http.ServeMux
 
 	mu        sync.Mutex
-	down      bool                 // the identity service
+	down      bool                 // the identity service is down
 	tokens    map[string]time.Time // token → expiry
 	validated map[string]bool      // tokens that services have seen
 	logins    int

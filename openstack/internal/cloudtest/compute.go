@@ -37,7 +37,7 @@ func (c *Cloud) computeRoutes() {
 			map[string]any{"id": "101", "name": "small", "vcpus": 2, "ram": 2048, "disk": 60},
 		}})
 	})
-	for _, service := range []string{"image", "network"} { // whose URLs in the catalogue have no version
+	for _, service := range []string{"image", "network"} { // the catalogue has no version in these services' URLs
 		c.mux.HandleFunc("GET /"+service+"/{$}", func(w http.ResponseWriter, r *http.Request) {
 			reply(w, http.StatusOK, map[string]any{"versions": []any{map[string]any{"id": "v2.0", "status": "CURRENT"}}})
 		})
@@ -74,8 +74,8 @@ func (c *Cloud) computeRoutes() {
 	})
 }
 
-// resource adds the routes to create, list, read and delete one kind of resource. complete fills in what the
-// service adds to a new one, and returns the reply.
+// resource adds the routes to create, list, read and delete one kind of resource. complete fills in
+// the fields that the service adds to a new resource, and returns the reply.
 func (c *Cloud) resource(base, kind string, all map[string]map[string]any, complete func(map[string]any) map[string]any) {
 	c.mux.HandleFunc("POST "+base+"/"+kind+"s", func(w http.ResponseWriter, r *http.Request) {
 		var body map[string]map[string]any

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// Loopback returns a function with addresses for nodes on this machine, 127.X.Y.1, 127.X.Y.2 and so on, with the X and
-// Y of this test. So all nodes can use the same ports.
+// Loopback returns a function that yields addresses for nodes on this machine: 127.X.Y.1, 127.X.Y.2
+// and so on. X and Y are specific to this test. Each node has its own address, so all nodes can use
+// the same ports.
 func Loopback(t testing.TB) func(n int) string {
 	if runtime.GOOS != "linux" {
 		t.Skip("this system has one loopback address")

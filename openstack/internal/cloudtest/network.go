@@ -43,7 +43,7 @@ type Association struct {
 	Time   time.Time
 }
 
-// AddPort adds a port whose ID is that of the server with "port-" before it.
+// AddPort adds a port whose ID is "port-" plus the server's ID.
 func (c *Cloud) AddPort(server, fixedIP string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,7 +66,7 @@ func (c *Cloud) FloatingIP(address string) FloatingIP {
 	return ip
 }
 
-// IgnoreIfMatch makes the cloud like those without the extension revision-if-match.
+// IgnoreIfMatch makes the cloud behave like a cloud without the extension revision-if-match.
 func (c *Cloud) IgnoreIfMatch() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

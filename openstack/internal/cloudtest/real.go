@@ -14,7 +14,7 @@ import (
 // ImageContent is the content of the images that [NewImage] creates.
 const ImageContent = "no operating system"
 
-// Client is what this package needs of an *openstack.Client.
+// Client is the subset of *openstack.Client's methods that this package uses.
 type Client interface {
 	Service(ctx context.Context, serviceType string) (*gophercloud.ServiceClient, error)
 }

@@ -22,9 +22,9 @@ type storage struct {
 
 type object struct {
 	data     []byte
-	header   http.Header // that were sent with the object
+	header   http.Header // the headers that were sent with the object
 	etag     string
-	segments []segment // of a large object, whose data is empty
+	segments []segment // set for a large object, whose data is empty
 	modified time.Time
 }
 
@@ -54,7 +54,7 @@ func (c *Cloud) storageRoutes() {
 	c.mux.HandleFunc(account+"/{container}/{name...}", c.object)
 }
 
-// page returns the names that a list has from its marker on, two at a time.
+// page returns one page of a listing: the next two names after the marker.
 func page[V any](r *http.Request, items map[string]V) []string {
 	query := r.URL.Query()
 	var names []string
