@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// bridge is a network that a program creates on each machine, with the same address for the machine.
+// bridge is a virtual network, such as Docker's, that gives every machine the same IP address.
 type bridge struct {
 	name string
 	host netip.Prefix // the address of the machine, and the length of the network's prefix
@@ -17,19 +17,21 @@ var bridges = []bridge{
 	{"virbr0", netip.MustParsePrefix("192.168.122.1/24")},
 }
 
-// localAddresses warns of each address that works only on its own machine, if the list seems to span several.
+// localAddresses warns of each address that works only on its own machine, if the list seems to span
+// several machines.
 func (c *checker) localAddresses(list []*Peer) {
 	c.warnLocal(list, outside(list, (*Peer).IsLoopback), (*Peer).IsLoopback)
 	for _, b := range bridges {
 		isHost := func(p *Peer) bool { return ipOf(p) == b.host.Addr() }
-		// A host name may be that of a container or guest.
+		// A host name may belong to a container or a virtual machine inside the bridge.
 		isInside := func(p *Peer) bool { return p.IsLoopback() || !ipOf(p).IsValid() || b.host.Contains(ipOf(p)) }
 		c.warnLocal(list, outside(list, isInside), isHost)
 	}
 }
 
-// warnLocal warns of the peers that are local, unless they and all remote ones may share a machine. They
-// do not if two of them have the same port, or if the remote ones have several addresses.
+// warnLocal warns of each peer for which isLocal is true, unless that peer and all remote peers may
+// share one machine. They cannot share a machine if the peer has the same port as a remote peer, or
+// if the remote peers have several addresses.
 func (c *checker) warnLocal(list, remote []*Peer, isLocal func(*Peer) bool) {
 	several := slices.ContainsFunc(remote, func(p *Peer) bool { return canonicalHost(p.Host()) != canonicalHost(remote[0].Host()) })
 
@@ -64,7 +66,7 @@ func describeLocal(p *Peer) string {
 	return ""
 }
 
-// outside returns the peers that have an address, and are not inside.
+// outside returns the peers that have an address, and for which inside returns false.
 func outside(list []*Peer, inside func(*Peer) bool) []*Peer {
 	return slices.DeleteFunc(slices.Clone(list), func(p *Peer) bool { return p == nil || p.Host() == "" || inside(p) })
 }

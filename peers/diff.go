@@ -10,10 +10,12 @@ import (
 	"strings"
 )
 
-// Diff is the difference between two lists of peers, by name: a peer that was renamed is one removed and one added.
-// Each slice is sorted by PID, then by name, and belongs to the owner of the Diff. The zero Diff is no difference.
+// Diff is the difference between two lists of peers, by name: a peer that was renamed counts as one
+// removal and one addition. Each slice is sorted by PID, then by name, and belongs to the owner of
+// the Diff. The zero Diff is no difference.
 type Diff struct {
-	// Added are the peers that only the new list has, and Removed those that only the old one has.
+	// Added are the peers that only the new list has, and Removed the peers that only the old list
+	// has.
 	Added   []*Peer `json:"added,omitempty"`
 	Removed []*Peer `json:"removed,omitempty"`
 	Changed []Edit  `json:"changed,omitempty"` // sorted by the new PID
@@ -23,14 +25,15 @@ type Diff struct {
 type Edit struct {
 	// Name is the peer's name.
 	Name   string   `json:"name"`
-	Fields []string `json:"fields"` // JSON keys of what changed, in the order of [Peer], then zone and unknown keys by name
+	Fields []string `json:"fields"` // the changed JSON keys, in the order of [Peer], then zone and unknown keys by name
 	// Old is the entry before the change, and New the entry after it.
 	Old *Peer `json:"old"`
 	New *Peer `json:"new"`
 }
 
-// Diff returns how to get from p to next, in copies. Either list may be nil, which is the empty list. Of peers with
-// the same name the first counts. Info, the keys beside it and the order of the list are not looked at.
+// Diff returns the changes from p to next. The peers in the result are copies. Either list may be
+// nil, which means the empty list. If several peers have the same name, only the first counts. Diff
+// ignores Info, the other top-level keys and the order of the list.
 func (p *Peers) Diff(next *Peers) Diff {
 	var d Diff
 	before, after := p.byName(), next.byName()
@@ -93,7 +96,7 @@ func byKey(members []member) map[string]string {
 	values := make(map[string]string, len(members))
 	for _, m := range members {
 		var b bytes.Buffer
-		_ = json.Compact(&b, m.value) // it was read as JSON
+		_ = json.Compact(&b, m.value) // cannot fail: the value was read as JSON
 		values[m.key] = b.String()
 	}
 	return values
@@ -102,8 +105,8 @@ func byKey(members []member) map[string]string {
 // Empty reports whether there is no difference.
 func (d Diff) Empty() bool { return len(d.Added)+len(d.Removed)+len(d.Changed) == 0 }
 
-// String returns the difference for people, one peer a line: + added, - removed,
-// ~ changed with the old and the new values. It is empty if there is none.
+// String returns the difference for people, one peer a line: + added, - removed, ~ changed with the
+// old and the new values. The result is empty if there is no difference.
 func (d Diff) String() string {
 	var lines []string
 	for _, p := range d.Added {

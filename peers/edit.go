@@ -10,18 +10,18 @@ import (
 // ErrExists is matched by the errors of [Peers.Add] and [Peers.Update] when another peer of the list has the name.
 var ErrExists = errors.New("a peer of this name exists already")
 
-// Keys of Info that Add, Remove and Update keep up to date if they are there.
+// Keys of Info that Add, Remove and Update keep up to date if Info already has them.
 const (
 	infoCount   = "num_replicas"
 	infoUpdated = "updated"
 )
 
-// Add appends a copy of the peer to the list. It returns an error that matches [ErrExists] if there is one of that
-// name, and an [*InvalidError] if the peer would have faults; the list is then as before. Faults that the list had
-// already do not matter.
+// Add appends a copy of the peer to the list. It returns an error that matches [ErrExists] if the
+// list has a peer of that name, and an [*InvalidError] if the peer would have faults. After an
+// error, the list is unchanged. Faults that the list had already do not matter.
 //
-// Add, Remove and Update also set num_replicas and updated in Info, if they are
-// there. None writes to disk; see [Peers.Dump].
+// Add, Remove and Update also set num_replicas and updated in Info, if Info has these keys. None of
+// them writes to disk; see [Peers.Dump].
 func (p *Peers) Add(peer *Peer) error {
 	if peer == nil {
 		return errors.New("peers: cannot add a nil peer")
@@ -33,7 +33,7 @@ func (p *Peers) Add(peer *Peer) error {
 		return err
 	}
 	added := peer.Clone()
-	added.origin = nil // its lines are not those of the list's file
+	added.origin = nil // its line numbers do not refer to the list's file
 	p.Peers = append(p.Peers, added)
 	p.touch()
 	return nil
@@ -50,9 +50,10 @@ func (p *Peers) Remove(name string) error {
 	return nil
 }
 
-// Update calls change with a copy of the first peer of that name and puts it in the peer's place; keys unknown to
-// this package stay with it. It returns errors that match [ErrNotFound], or [ErrExists] if change gave it the name of
-// another, and an [*InvalidError] if the changed peer has faults; the list is then as before.
+// Update calls change with a copy of the first peer of that name and replaces the peer with that
+// copy. The peer keeps the keys that this package does not know. It returns errors that match
+// [ErrNotFound], or [ErrExists] if change gave it the name of another peer, and an [*InvalidError]
+// if the changed peer has faults. After an error, the list is unchanged.
 func (p *Peers) Update(name string, change func(*Peer)) error {
 	i := p.index(name)
 	if i < 0 {
@@ -71,7 +72,8 @@ func (p *Peers) Update(name string, change func(*Peer)) error {
 	return nil
 }
 
-// accepts returns the faults that peer would have in place of the one at index i, -1 for an additional one.
+// accepts returns the faults that peer would have if it replaced the peer at index i. An index of -1
+// means that peer is added.
 func (p *Peers) accepts(peer *Peer, i int) error {
 	c := newChecker()
 	for j, other := range p.Peers {

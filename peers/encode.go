@@ -16,7 +16,7 @@ func (p Peers) MarshalJSON() ([]byte, error) {
 	}{p.Info, p.Peers}
 	var read map[string]any
 	if json.Unmarshal(p.info, &read) == nil && reflect.DeepEqual(read, p.Info) {
-		fields.Info = p.info // a float64 does not hold every number
+		fields.Info = p.info // decoding into float64 may have rounded numbers
 	}
 	return marshalWith(fields, p.extra)
 }
@@ -25,11 +25,12 @@ func (p Peers) MarshalJSON() ([]byte, error) {
 func (p Peer) MarshalJSON() ([]byte, error) {
 	type fields Peer // has no MarshalJSON
 	members := p.members()
-	p.Zone = "" // it is one of the members
+	p.Zone = "" // p.members includes the zone
 	return marshalWith(fields(p), members)
 }
 
-// marshalWith encodes a struct, which has at least one field, and more members.
+// marshalWith encodes a struct, and appends further members to the object. The struct must have at
+// least one field.
 func marshalWith(fields any, extra []member) ([]byte, error) {
 	object, err := marshal(fields)
 	if err != nil {
@@ -40,7 +41,7 @@ func marshalWith(fields any, extra []member) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		object[len(object)-1] = ',' // it was the closing brace
+		object[len(object)-1] = ',' // replaces the closing brace
 		object = append(append(append(object, key...), ':'), m.value...)
 		object = append(object, '}')
 	}
@@ -59,7 +60,8 @@ func marshal(v any) ([]byte, error) {
 // indent is one level of indentation in a file.
 const indent = "  "
 
-// encodeFile returns the list as it is written to a file. A bare array stays one while it has no metadata.
+// encodeFile returns the list as it is written to a file. A list that was read as a bare array is
+// written as an array, unless it has gained metadata.
 func (p *Peers) encodeFile() ([]byte, error) {
 	var content any = p
 	if p.bare && len(p.Info) == 0 {

@@ -8,12 +8,12 @@ import (
 
 // Fault is one thing wrong with a list of peers.
 type Fault struct {
-	Peer    string `json:"peer,omitempty"`   // name of the peer, empty if it has none or the fault is of the list
+	Peer    string `json:"peer,omitempty"`   // name of the peer, empty if it has none or the fault concerns the whole list
 	PID     uint32 `json:"pid,omitempty"`    // precedence id of the peer
 	Index   int    `json:"index"`            // position in Peers from 0, or -1 for a fault of the list itself
 	Line    int    `json:"line,omitempty"`   // line in the file as it was read, from 1; 0 if unknown
 	Column  int    `json:"column,omitempty"` // column in the line in bytes, from 1; 0 if unknown
-	Field   string `json:"field,omitempty"`  // JSON key of the field, empty if the fault is of the whole
+	Field   string `json:"field,omitempty"`  // JSON key of the field, empty if the fault concerns the whole peer or list
 	Problem string `json:"problem"`          // what is wrong
 	Hint    string `json:"hint,omitempty"`   // how to correct it, may be empty
 }
@@ -62,7 +62,7 @@ func (f Fault) at(where position) Fault {
 }
 
 const (
-	maxFaults     = 1000 // of one list: a large file of another kind could have millions
+	maxFaults     = 1000 // per list; a large file of another kind could have millions
 	maxFaultLines = 100  // in the text of an InvalidError
 )
 
@@ -78,10 +78,11 @@ type InvalidError struct {
 	Path   string  // the file or the URL of the list, empty if it has none
 	Faults []Fault // at least one and at most 1000
 
-	cause error // of encoding/json, for a text that is not JSON
+	cause error // the error of encoding/json, for a text that is not JSON
 }
 
-// Error names every fault, one a line, with its location; above 100 it says how many more there are.
+// Error names every fault, one per line, with its location. After 100 faults, it only says how many
+// more there are.
 func (e *InvalidError) Error() string {
 	prefix := ""
 	if e.Path != "" {

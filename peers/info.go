@@ -20,9 +20,10 @@ const (
 // Cluster returns the label of the cluster: the string under the key "cluster" of Info, or "" if
 // there is none.
 //
-// The error describes an entry that looks like the label but has no effect, such as "Cluster" with
-// a capital, or a number. The label is valid even then. Such an entry neither counts nor makes the
-// list invalid, because a cluster that runs with it would split or fail to restart.
+// The error describes an entry that looks like the label but has no effect, such as "Cluster" with a
+// capital, or a number. The label is valid even then. Such an entry is ignored, because a running
+// cluster would split if the entry took effect. Nor does it make the list invalid, because the
+// cluster would then fail to restart.
 func (p *Peers) Cluster() (string, error) {
 	if p == nil {
 		return "", nil
@@ -95,7 +96,8 @@ func (c *checker) info(p *Peers) {
 	}
 }
 
-// nestedKeys records where the keys of info or aws_instance are, as "info.KEY", and which repeat.
+// nestedKeys records where the keys of info or aws_instance are, as "info.KEY", and which keys are
+// repeated.
 func (d *decoder) nestedKeys(parent field, o *origin) {
 	if parent.raw[0] != '{' {
 		return

@@ -6,9 +6,9 @@ const (
 	// MaxPeers, 1,024, is the largest number of peers in a valid list.
 	MaxPeers = 1024
 
-	// maxInfoKeys limits the keys of Info, because a cluster counts each one as it counts a peer.
+	// maxInfoKeys limits the keys of Info, because a cluster counts each key like a peer.
 	maxInfoKeys = 1024
-	// maxDepth limits the objects and arrays within each other, with the list itself.
+	// maxDepth limits the nesting of objects and arrays. The list itself counts as one level.
 	maxDepth = 32
 )
 
@@ -44,8 +44,8 @@ func (p *Peers) checkLimits() (Fault, bool) {
 	return fault, fault.Problem != ""
 }
 
-// measure returns the size that compact JSON has in a file, and its depth. Indenting the text to find
-// out would take the product of the two.
+// measure returns the size that compact JSON would have after indenting, and its depth. It computes
+// the size, because indenting the text could take memory proportional to its size times its depth.
 func measure(text []byte) (size, deepest int) {
 	size = len(text) + len("\n")
 	newLine := func(depth int) { size += len("\n") + depth*len(indent) }
@@ -64,7 +64,7 @@ func measure(text []byte) (size, deepest int) {
 			newLine(depth)
 		case '{', '[':
 			if deepest = max(deepest, depth+1); text[i+1] == '}' || text[i+1] == ']' {
-				i++ // it stays on one line
+				i++ // an empty object or array stays on one line
 			} else {
 				depth++
 				newLine(depth)

@@ -23,7 +23,8 @@ func plainNumber(raw []byte, target any) []byte {
 	return raw
 }
 
-// notationHint says how to correct a number that only has the wrong notation for target, else it returns "".
+// notationHint says how to correct a number whose only fault is its notation. It returns "" for
+// other values.
 func notationHint(raw []byte, target any) string {
 	number, err := strconv.ParseFloat(strings.Trim(string(raw), `" `), 64)
 	_, wantString := target.(*string)

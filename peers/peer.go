@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// controlOffset is what is added to the message port for the control port of a peer that does not name one.
+// controlOffset is added to a peer's message port to get its default control port.
 const controlOffset = 1000
 
 // Peer represents a single instance of another replica process or host on the network that can be communicated with.
 //
-// The zero Peer is usable and has neither name nor address. JSON keys that are not listed here are kept from
-// UnmarshalJSON to MarshalJSON; a copy of the struct keeps them too. A struct that embeds a Peer gets these methods
-// with it, and so has no other fields in JSON: give it a field of this type instead. The methods accept a nil Peer
-// and answer as for the zero Peer.
+// The zero Peer is usable and has neither name nor address. JSON keys that are not listed here are
+// kept from UnmarshalJSON to MarshalJSON; a copy of the struct keeps them too. A struct that embeds
+// a Peer gets these methods with it, and so has no other fields in JSON: use a named field of type
+// Peer instead. The methods treat a nil Peer like the zero Peer.
 type Peer struct {
 	PID         uint32 `json:"pid"`                   // the precedence id of the peer
 	Name        string `json:"name"`                  // unique name of the peer
@@ -34,9 +34,9 @@ type Peer struct {
 	// Port+1000; use [Peer.Control] to read it.
 	ControlPort uint16 `json:"control_port,omitempty"`
 
-	// Zone is the availability zone, rack or room whose machines can fail together; "" means none.
-	// A node's own Config.Zone takes precedence. See kithtype.ValidateZone for the syntax. A value
-	// in a file that is not a valid zone is kept, sets no zone, and is one of [Peers.Warnings].
+	// Zone is the availability zone, rack or room whose machines can fail together; "" means none. A
+	// node's own Config.Zone takes precedence. See kithtype.ValidateZone for the syntax. If a file
+	// has an invalid zone, the value is kept but sets no zone, and [Peers.Warnings] reports it.
 	Zone string `json:"zone,omitempty"`
 
 	extra  []member // unknown keys and the zone, in the order read; never changed in place
@@ -53,9 +53,9 @@ func (p *Peer) Clone() *Peer {
 	return &clone
 }
 
-// Endpoint returns host:port to connect to the peer's message port using TCP. The host is the domain if dns is true
-// and there is one, and the IP address otherwise, in brackets if it is IPv6; a peer without IP address gets the host
-// that [Peer.Host] chooses. Nothing is resolved.
+// Endpoint returns host:port to connect to the peer's message port using TCP. If dns is true and the
+// peer has a domain, the host is the domain. Otherwise the host is the IP address, in brackets if it
+// is IPv6. A peer without IP address gets the host that [Peer.Host] chooses. Nothing is resolved.
 func (p *Peer) Endpoint(dns bool) string {
 	if p == nil {
 		return ""
@@ -124,8 +124,8 @@ func (p *Peer) address() (key, host string) {
 	}
 }
 
-// Control returns the control port: ControlPort, or Port+1000 if that is zero.
-// It returns 0 if there is neither, or if the sum is no port number.
+// Control returns the control port: ControlPort, or Port+1000 if that is zero. It returns 0 if there
+// is neither, or if the sum is not a valid port.
 func (p *Peer) Control() uint16 {
 	switch {
 	case p == nil:
@@ -164,7 +164,7 @@ func hostPort(host string, port uint16) string {
 	return net.JoinHostPort(unbracket(host), strconv.Itoa(int(port)))
 }
 
-// unbracket removes the brackets that some write around an IPv6 address.
+// unbracket removes the brackets that some people write around an IPv6 address.
 func unbracket(host string) string {
 	if len(host) > 2 && host[0] == '[' && host[len(host)-1] == ']' {
 		return host[1 : len(host)-1]

@@ -35,7 +35,7 @@ func (s source) position(offset int) position {
 // origin records where a JSON object was read, so that faults found later can name lines.
 type origin struct {
 	position
-	name     string              // the file or URL; of a list only
+	name     string              // the file or URL; set only for a list
 	keys     map[string]position // known keys as the package spells them
 	nested   map[string]position // keys of info and aws_instance, as "info.KEY"
 	repeated []keyPosition       // further occurrences of the same keys
@@ -53,7 +53,7 @@ func (o *origin) has(key string) bool {
 	return ok
 }
 
-// find returns the position of a key, or else that of the whole object.
+// find returns the position of a key, or else the position of the whole object.
 func (o *origin) find(key string) position {
 	if o == nil {
 		return position{}

@@ -21,9 +21,9 @@ func readFile(path string) ([]byte, error) {
 	file, err := textfile.Open(path)
 	if err != nil {
 		if failed, ok := errors.AsType[*fs.PathError](err); ok {
-			failed.Path = redact.Text(path) // it may be a key or a URL
+			failed.Path = redact.Text(path) // a user may have passed a key or a URL as the path
 		}
-		return nil, err // not wrapped: os.IsNotExist does not look inside others
+		return nil, err // not wrapped: os.IsNotExist does not unwrap errors
 	}
 	defer file.Close()
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// oldKeys maps keys of old files, and other likely names, to the keys of today.
+// oldKeys maps keys of old files, and other likely names, to the current keys.
 var oldKeys = map[string]string{
 	"host":    "hostname",
 	"ipaddr":  "ip_address",
@@ -15,9 +15,9 @@ var oldKeys = map[string]string{
 	"peers":   "replicas",
 }
 
-// misspelled returns the known key that key is a misspelling of, "" if it seems to be another one.
+// misspelled returns the known key that key is a misspelling of, or "" if key seems to be unrelated.
 func misspelled(known []string, key string) string {
-	const longest = 24 // more than any known key, and bounds the work
+	const longest = 24 // longer than any known key; bounds the work
 	if len(key) > longest {
 		return ""
 	}
@@ -37,8 +37,9 @@ var separators = strings.NewReplacer("_", "", "-", "", " ", "")
 
 func simplify(key string) string { return strings.ToLower(separators.Replace(key)) }
 
-// isTypo reports whether got is want with one letter missing, added, replaced or swapped with the next, or two of
-// these in a long word. In a word of three letters only a swap counts: "id" and "kid" are not "pid".
+// isTypo reports whether got is want with one letter missing, added, replaced or swapped with the
+// next, or with two such mistakes in a long word. In a word of three letters only a swap counts:
+// "id" and "kid" are not "pid".
 func isTypo(want, got string) bool {
 	switch typos := distance(want, got); {
 	case typos == 0:

@@ -50,18 +50,21 @@ func SyncFrom(url, apikey string) (*Peers, error) {
 	return SyncContext(context.Background(), url, apikey)
 }
 
-// SyncContext fetches the peers collection from a URL with a GET request that carries the api key as X-Api-Key. It
-// blocks until the whole list is there, ctx ends, or 5 s have passed. It sends no bearer token; see [Syncer.Fetch].
+// SyncContext fetches the peers collection from a URL with a GET request that carries the api key as
+// X-Api-Key. It blocks until the whole list has arrived, ctx ends, or 5 s have passed. It sends no
+// bearer token; see [Syncer.Fetch].
 //
-// Only the status 200 is success; for any other the error is like "could not synchronize peers: 403 Forbidden". A
-// list above [MaxFileSize], unpacked, is [ErrTooLarge]; one that cannot be read is an [*InvalidError]. As with
-// [LoadFrom], the list is not validated.
+// Any status but 200 causes an error such as "could not synchronize peers: 403 Forbidden". A list
+// that exceeds [MaxFileSize] after decompression fails with [ErrTooLarge]. A list that cannot be
+// decoded fails with an [*InvalidError]. As with [LoadFrom], the list is not validated.
 //
-// The request has the header "Content-Type: application/json", which some servers require. Others refuse it, as
-// object stores do for a signed URL, so after the status 400, 401, 403, 406 or 415 the request is repeated without it.
+// The request has the header "Content-Type: application/json", which some servers require. Other
+// servers refuse it, as object stores do for a signed URL, so after the status 400, 401, 403, 406 or
+// 415 the request is repeated without it.
 //
-// Redirects are followed, but not from https to http, and for 10 requests at most. From the first redirect to another
-// scheme, host or port on, requests carry neither the api key nor the user, password or query of the URL.
+// Redirects are followed, but not from https to http, and for 10 requests at most. After the first
+// redirect to another scheme, host or port, requests carry neither the api key nor the user,
+// password or query of the URL.
 func SyncContext(ctx context.Context, url, apikey string) (*Peers, error) {
 	return newFetcher(SyncerConfig{URL: url, APIKey: apikey}).fetch(ctx, within(syncTimeout))
 }
@@ -74,12 +77,13 @@ type fetcher struct {
 	// proxy is how client chooses a proxy, nil if the client is the caller's.
 	proxy func(*http.Request) (*url.URL, error)
 
-	// untyped means that the server has last accepted a request without Content-Type.
+	// untyped means that the last accepted request had no Content-Type.
 	untyped bool
 
-	// etag is that of the last list; fetch returns nil if the server still has it. It serves one
-	// request, because an ETag from a file's size and time can stay the same after an edit.
-	// Last-Modified cannot serve instead: servers answer "not modified" after a rollback to an older file.
+	// etag is the ETag of the last list, and fetch returns nil if the server still has that list. An
+	// ETag is used for only one request, because an ETag from a file's size and time can stay the
+	// same after an edit. Last-Modified is no alternative, because servers answer "not modified"
+	// after a rollback to an older file.
 	etag string
 }
 
@@ -133,7 +137,7 @@ func refusesHeaders(err error) bool {
 	return false
 }
 
-// fetch returns the server's list, nil if it has not changed since the last one that was kept.
+// fetch returns the server's list, nil if it has not changed since the last list that was kept.
 func (f *fetcher) fetch(ctx context.Context, limit limit) (*Peers, error) {
 	u, err := parseURL(f.url)
 	if err != nil {
@@ -156,7 +160,7 @@ func (f *fetcher) fetch(ctx context.Context, limit limit) (*Peers, error) {
 }
 
 // negotiate requests the list with or without Content-Type, whichever the server accepts. It begins
-// with the form that has worked last, and returns that refusal if the server refuses both.
+// with the form that has worked last, and returns the error of that form if the server refuses both.
 func (f *fetcher) negotiate(ctx context.Context, u *url.URL) (*Peers, error) {
 	list, first := f.request(ctx, u, f.untyped)
 	if !refusesHeaders(first) {

@@ -8,16 +8,18 @@ import (
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
-// credentials are what a request presents to the server of the list, apart from the URL.
+// credentials are the secrets that a request presents to the server of the list, other than those in
+// the URL.
 type credentials struct{ key, token credential }
 
-// credential is a secret, "" for none, and the name of its setting, "" if errors name none.
+// credential is a secret and the name of its setting. The secret is "" if it is not set. The name is
+// "" if errors should not name a setting.
 type credential struct{ value, source string }
 
 func credentialsOf(cfg SyncerConfig) credentials {
 	token := textfile.Trim(cfg.Token)
 	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
-		token = textfile.Trim(rest) // copied from a header; a token has no spaces
+		token = textfile.Trim(rest) // the user has copied a whole header value; a token has no spaces
 	}
 	return credentials{
 		key:   credential{textfile.Trim(cfg.APIKey), cfg.APIKeySource},
@@ -25,7 +27,8 @@ func credentialsOf(cfg SyncerConfig) credentials {
 	}
 }
 
-// addTo sets the headers of a request. Type redirects keeps them from other servers.
+// addTo sets the headers of a request. The type redirects removes them from requests to other
+// servers.
 func (c credentials) addTo(header http.Header) {
 	header.Set("X-Api-Key", c.key.value)
 	if c.token.value != "" {
@@ -43,7 +46,7 @@ func (c credentials) inWords() string {
 
 // hideToken removes the token from an error that quotes a server's answer.
 func (c credentials) hideToken(err error) error {
-	const shortest = 4 // fewer characters occur in ordinary words
+	const shortest = 4 // a shorter token could match ordinary words
 	if len(c.token.value) < shortest {
 		return err
 	}

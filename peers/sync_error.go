@@ -15,7 +15,8 @@ type statusError struct {
 	code    int
 	status  string
 	retryAt time.Time
-	// outside is the origin that has answered after a redirect to another server, "" without one.
+	// outside is the origin that has answered after a redirect to another server, or "" if there was
+	// no such redirect.
 	outside  string
 	withheld string // the credentials that this origin did not get, in words
 	proxy    string // see proxyAdvice
@@ -29,7 +30,7 @@ func (e *statusError) Error() string {
 	return text
 }
 
-// withAdvice adds the settings that can cause a status to the error for that status.
+// withAdvice extends the error for a status with the settings that can cause that status.
 func withAdvice(err error, c credentials) error {
 	e, ok := errors.AsType[*statusError](err)
 	if !ok {
@@ -43,8 +44,9 @@ func withAdvice(err error, c credentials) error {
 	return c.explain(err, e.code)
 }
 
-// proxyAdvice names the proxy that the environment sets for req, and is "" without one. It does not blame the
-// proxy: a status alone does not show whether the proxy or the server has sent it.
+// proxyAdvice names the proxy that the environment sets for req, or returns "" if there is no proxy.
+// It does not blame the proxy: a status alone does not show whether the proxy or the server has sent
+// it.
 func (f *fetcher) proxyAdvice(req *http.Request) string {
 	if f.proxy == nil {
 		return ""
@@ -55,7 +57,7 @@ func (f *fetcher) proxyAdvice(req *http.Request) string {
 	}
 
 	name := "the proxy " + proxy.Scheme + "://" + proxy.Host
-	if strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") { // the host is a part of the user and password
+	if strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") { // the URL was misparsed, so its host is really part of the credentials
 		name = "a proxy whose password needs percent-encoding"
 	}
 	return fmt.Sprintf("$%s_PROXY sends the request to %s: to bypass it, add %s to $NO_PROXY",
@@ -70,10 +72,10 @@ func withProxy(err error, advice string) error {
 	return fmt.Errorf("%w; %s", err, advice)
 }
 
-// explain adds the sources of the credentials to the error for a status that they can cause.
+// explain extends an error with the sources of the credentials, if credentials can cause its status.
 func (c credentials) explain(err error, status int) error {
 	denied := status == http.StatusUnauthorized || status == http.StatusForbidden
-	// Some servers answer a request without credentials as malformed, or hide the list from it.
+	// Some servers answer a request without credentials with 400, 404 or 422.
 	if !denied && status != http.StatusBadRequest && status != http.StatusNotFound && status != http.StatusUnprocessableEntity {
 		return err
 	}

@@ -11,14 +11,16 @@ import (
 
 const maxRedirects = 10
 
-// redirects follows the redirects of one request. Once they have left the origin of that request,
-// no further request carries credentials, even if it returns there.
+// redirects follows the redirects of one request. Once a redirect has left the origin of that
+// request, no further request carries credentials, even if a later redirect returns to the origin.
 type redirects struct {
-	base http.Client // the caller's
+	base http.Client // the caller's client
 
-	// outside sends the requests since the origin was left, and is nil before.
+	// outside is the transport for all requests after a redirect has left the origin. It is nil
+	// until then.
 	outside http.RoundTripper
-	// last is the origin of the latest request outside. Its path and query may be secrets.
+	// last is the origin of the latest request outside. The path and query are omitted, because they
+	// may be secrets.
 	last string
 	// latest is the latest request, inside or outside.
 	latest *http.Request
@@ -38,7 +40,8 @@ func (r *redirects) transport() http.RoundTripper {
 	return r.base.Transport
 }
 
-// check is the client's CheckRedirect. That of the caller sees the redirects that it permits.
+// check is the client's CheckRedirect. If check permits a redirect, it also calls the caller's
+// CheckRedirect.
 func (r *redirects) check(req *http.Request, via []*http.Request) error {
 	switch to := req.URL; {
 	case len(via) >= maxRedirects:
@@ -64,8 +67,8 @@ func (r *redirects) check(req *http.Request, via []*http.Request) error {
 	return r.base.CheckRedirect(req, via)
 }
 
-// keepCredentials restores the credentials that net/http drops in a redirect within the origin: the URL's
-// user if the Location is absolute, and the token if the host name has another case.
+// keepCredentials restores the credentials that net/http drops in a redirect within the origin: the
+// URL's user if the Location is absolute, and the token if the host name differs in case.
 func keepCredentials(req *http.Request, via []*http.Request) {
 	req.URL.User = cmp.Or(req.URL.User, via[len(via)-1].URL.User)
 	if token := via[0].Header.Get("Authorization"); token != "" {
@@ -87,7 +90,7 @@ func (r *redirects) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	if _, err := url.Parse(resp.Header.Get("Location")); err != nil && resp.StatusCode/100 == 3 {
-		resp.Header.Del("Location") // net/http would quote it in an error; now the status is the error
+		resp.Header.Del("Location") // net/http would quote the invalid URL in an error; without it, the status is reported
 	}
 	return resp, nil
 }
@@ -125,7 +128,8 @@ func withoutCredentials(rt http.RoundTripper) http.RoundTripper {
 	t = t.Clone()
 	t.DisableKeepAlives = true
 
-	// Sessions and HTTP/2 connections that are shared with rt have presented the certificate.
+	// Do not share TLS sessions and HTTP/2 connections with rt, because they have presented the
+	// certificate.
 	c := t.TLSClientConfig
 	c.Certificates, c.GetClientCertificate, c.ClientSessionCache, c.NextProtos = nil, nil, nil, nil
 	t.TLSNextProto, t.Protocols = nil, new(http.Protocols)

@@ -26,8 +26,8 @@ func within(timeout time.Duration) limit {
 	}
 }
 
-// afterLookup limits a fetch to a time that begins again after each name lookup, and to
-// lookupTimeout in all.
+// afterLookup limits a fetch with a timer that restarts after each name lookup. The whole fetch is
+// limited to lookupTimeout.
 func afterLookup(timeout time.Duration) limit {
 	return func(ctx context.Context) (context.Context, context.CancelFunc) {
 		ctx, expire := context.WithCancelCause(ctx)

@@ -15,18 +15,18 @@ import (
 	"github.com/kith-go/kith/internal/filewatch"
 )
 
-// Change is a step of a list of peers that is followed. Its lists belong to the caller.
+// Change describes one change of a watched list of peers. Its lists belong to the caller.
 type Change struct {
-	Path     string // the file, "" while none of several exists
-	Previous *Peers // the list before, nil at the first
-	Current  *Peers // the list now; with an error the last good one, nil if there was none
+	Path     string // the file; "" while none of several paths exists
+	Previous *Peers // the previous list; nil in the first change
+	Current  *Peers // the current list; after an error, the last good list or nil
 	Diff     Diff   // from Previous to Current; empty if only Info or the order changed
 }
 
 // WatchOptions tunes [WatchWith]. Fields that are zero or negative select the default.
 type WatchOptions struct {
-	// Poll is how often the file is read even if the system reports no change, which NFS, SMB and
-	// FUSE never do. The default is 2 s.
+	// Poll is how often the file is read even if the system reports no change. NFS, SMB and FUSE
+	// never report changes. The default is 2 s.
 	Poll time.Duration
 
 	// Debounce is how long a file that is written in place must stay the same before it counts. A
@@ -38,18 +38,18 @@ type WatchOptions struct {
 }
 
 const (
-	// pollInterval is the time between two looks at the file while the system refuses notifications.
+	// pollInterval is the time between two reads of the file while the system refuses notifications.
 	pollInterval = 200 * time.Millisecond
 
 	defaultDebounce = 50 * time.Millisecond
 
-	// watchDebounce is the Debounce of Watch, with which nodes follow their file.
+	// watchDebounce is the Debounce that Watch uses. Nodes follow their peers file with Watch.
 	watchDebounce = 200 * time.Millisecond
 )
 
-// Watch follows a peers file, which need not exist yet. The first element comes at once: the list
-// as it is, or an error if there is none. Then one comes for each change of the list: at once if a
-// rename replaces the file or a symbolic link in its directory, as in Kubernetes; after 0.2 s
+// Watch follows a peers file, which need not exist yet. The first element comes at once: the list as
+// it is, or an error if there is none. Then an element comes for each change of the list: at once if
+// a rename replaces the file or a symbolic link in its directory, as in Kubernetes; after 0.2 s
 // without further change if the file is written in place; and within 3 s if a link in another
 // directory changes, or the file system sends no notifications. On macOS and the BSDs, the file is
 // polled every 0.2 s instead.
@@ -70,15 +70,15 @@ const (
 // [fs.ErrNotExist].
 //
 // The stream ends when ctx does or the caller breaks out of the loop. It runs in the caller's
-// goroutine: changes during the loop body are then seen as one. Each range over the result is a
-// watch of its own.
+// goroutine: changes during the loop body are then seen as one. Each range over the result starts a
+// separate watch.
 func Watch(ctx context.Context, path string) iter.Seq2[Change, error] {
 	return WatchWith(ctx, WatchOptions{Debounce: watchDebounce}, path)
 }
 
 // WatchWith is [Watch] with options and any number of paths, such as the result of [SearchPaths]. It
-// reads the first of them that exists. Once that has held a good list, it follows this file alone:
-// if the file is removed, no other takes its place. Without a path the stream is one error.
+// reads the first of them that exists. Once that file has held a good list, WatchWith follows only
+// that file, even if the file is removed. Without any path, the stream yields one error and ends.
 func WatchWith(ctx context.Context, opts WatchOptions, paths ...string) iter.Seq2[Change, error] {
 	paths = slices.Clone(paths)
 
@@ -119,8 +119,8 @@ func (o WatchOptions) file(paths []string, read func() filewatch.Content) filewa
 type watcher struct {
 	paths []string // all candidates, or the one that was chosen
 
-	decoded filewatch.Content // last
-	list    *Peers            // the result
+	decoded filewatch.Content // the content that was decoded last
+	list    *Peers            // the list in that content
 
 	good   *Peers // the last good list
 	failed bool   // the last element was an error
@@ -160,7 +160,7 @@ func (w *watcher) readFirst() (path string, data []byte, err error) {
 	return path, data, err
 }
 
-// accept takes the content that read has returned last, and reports whether it is a change.
+// accept processes the content from the last call of read, and reports whether it is a change.
 func (w *watcher) accept(content filewatch.Content) (change Change, report bool) {
 	previous := w.good
 	if content.Err != nil {

@@ -11,8 +11,8 @@ import (
 
 // Releases up to 0.4.0 accept any value of the key "zone", and keep it among the unknown keys. Their
 // lists must stay valid, and an entry that passes through this release must come back as the same
-// text, or they would take it for an edit. So the key stays in Peer.extra, where it was read, and a
-// value that names no zone is a warning.
+// text, or those releases would mistake it for an edit. So the key stays in Peer.extra, where it was
+// read, and a value that is not a valid zone causes only a warning.
 
 const zoneKey = "zone"
 
@@ -46,14 +46,14 @@ func (p *Peer) members() []member {
 
 	members := slices.DeleteFunc(slices.Clone(p.extra), isZoneMember)
 	if p.Zone != "" {
-		value, _ := marshal(p.Zone) // a string
+		value, _ := marshal(p.Zone) // cannot fail for a string
 		members = append(members, member{zoneKey, value})
 	}
 	return members
 }
 
-// zoneWarning returns why a key that looks like a zone sets none, "" for a valid zone. It returns
-// false for other keys.
+// zoneWarning explains why a key that looks like "zone" does not set a zone. The problem is "" for a
+// valid zone. ok is false for unrelated keys.
 func zoneWarning(m member) (problem, hint string, ok bool) {
 	if !isZoneMember(m) {
 		short := len(m.key) <= 2*len(zoneKey) // bounds the work
