@@ -21,7 +21,7 @@ import (
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
-// defaultPriority is that of tasks if the configuration has none.
+// defaultPriority is the priority of tasks if the configuration sets none.
 const defaultPriority = 50
 
 // Config is the configuration of a provider, from flags and a file. It must be created with NewConfig. It is safe for
@@ -34,8 +34,9 @@ type Config struct {
 // ConfigData is the content of the configuration file. In the file, a timeout may also be a duration
 // such as "30s"; [Config.Unmarshal] rounds it up to whole seconds.
 type ConfigData struct {
-	// SocketDir is the directory of the sockets, the same as for kith agent --socket-dir. The owner of the directory can offer
-	// tasks in the place of this provider. Do not use the default on a machine with other users: any of them can create it first.
+	// SocketDir is the directory of the sockets, the same as for kith agent --socket-dir. The owner
+	// of the directory can offer tasks in place of this provider. Do not use the default on a
+	// machine with other users: any of them can create the directory first.
 	SocketDir string `json:"socket_dir"`
 	// ServiceName is the name of the provider in the names of its sockets.
 	ServiceName string `json:"service_name"`
@@ -78,7 +79,7 @@ func NewConfig(flagSet *pflag.FlagSet, v *viper.Viper) *Config {
 	flagSet.StringP("log_level", "l", "warning", "`level` to log: debug, info, warning or error")
 	flagSet.VarP(new(secondsFlag), "request_timeout", "t", "`seconds` to wait for responses; 0 means 60")
 	for _, name := range []string{"config_file", "service_name", "socket_dir", "default_priority", "coordinator_url", "log_level", "request_timeout"} {
-		_ = v.BindPFlag(name, flagSet.Lookup(name)) // fails for nil only
+		_ = v.BindPFlag(name, flagSet.Lookup(name)) // fails only for a nil flag
 	}
 	return &Config{viper: v, flags: flagSet}
 }
@@ -197,7 +198,7 @@ func (c *Config) CoordinatorURL() *url.URL {
 // RequestTimeout returns how long to wait for responses, or 0 for the default of acomm.
 func (c *Config) RequestTimeout() time.Duration { return c.timeout("request_timeout") }
 
-// TaskPriority returns the priority of a task, or the default one.
+// TaskPriority returns the priority of a task, or the default priority.
 func (c *Config) TaskPriority(taskName string) int {
 	for _, key := range []string{"tasks." + taskName + ".priority", "default_priority"} {
 		if priority, err := parsePriority(c.viper.Get(key)); err == nil {
@@ -207,13 +208,13 @@ func (c *Config) TaskPriority(taskName string) int {
 	return defaultPriority
 }
 
-// TaskTimeout returns the timeout of a task, or the default one. The server does not enforce it: that is up to the
-// handler.
+// TaskTimeout returns the timeout of a task, or the default timeout. The server does not enforce it:
+// that is up to the handler.
 func (c *Config) TaskTimeout(taskName string) time.Duration {
 	return c.timeout("tasks."+taskName+".timeout", "default_timeout")
 }
 
-// timeout returns the value of the first key that has one, or 0.
+// timeout returns the value of the first key that is set, or 0.
 func (c *Config) timeout(keys ...string) time.Duration {
 	for _, key := range keys {
 		if d, err := parseTimeout(c.viper.Get(key)); err == nil {
@@ -237,8 +238,8 @@ func byTags(c *mapstructure.DecoderConfig) {
 	c.DecodeHook = mapstructure.ComposeDecodeHookFunc(c.DecodeHook, decodeSettings, decodeInteger)
 }
 
-// SetupLogging makes the standard loggers of log and log/slog write JSON to standard error, from the configured level
-// on. Messages of package log have no level and are always written.
+// SetupLogging makes the standard loggers of log and log/slog write JSON to standard error, at the
+// configured level and above. Messages of package log have no level and are always written.
 func (c *Config) SetupLogging() error {
 	level, err := c.logLevel()
 	if err != nil {

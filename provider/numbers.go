@@ -14,8 +14,8 @@ import (
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
-// Viper returns 0 for a number that it cannot read, and 0 is the best priority. So the values of
-// the configuration are converted here.
+// Viper returns 0 for a number that it cannot read, and 0 is the most preferred priority. So this
+// file converts the values of the configuration itself.
 
 var decimal = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 
@@ -109,8 +109,9 @@ func decodeSettings(_, to reflect.Type, value any) (any, error) {
 	return converted, nil
 }
 
-// decodeInteger is a hook of mapstructure, which would take "" and false for 0, 1.5 for 1, and
-// -1 for the largest unsigned number. Text keeps the syntax of Go, such as "0644" and "0x10".
+// decodeInteger is a mapstructure hook that decodes integers strictly. Without it, mapstructure
+// would turn "" and false into 0, 1.5 into 1, and -1 into the largest unsigned number. Strings may
+// use Go's syntax, such as "0644" and "0x10".
 func decodeInteger(from, to reflect.Type, value any) (any, error) {
 	target := reflect.Zero(to)
 	if !target.CanInt() && !target.CanUint() || to.PkgPath() != "" { // named types have their own rules
@@ -118,7 +119,7 @@ func decodeInteger(from, to reflect.Type, value any) (any, error) {
 	}
 
 	if source := reflect.ValueOf(value); source.CanInt() {
-		value = source.Int() // without the String method of its type
+		value = source.Int() // bypasses the String method of the value's type
 	}
 	text := textfile.Trim(fmt.Sprint(value))
 	if n, ok := parseNumber(value); ok && (from.Kind() == reflect.Float64 || strings.ContainsAny(text, ".eE")) {

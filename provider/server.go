@@ -19,8 +19,8 @@ import (
 	"github.com/kith-go/kith/provider/acomm"
 )
 
-// Server offers tasks at unix sockets. It must be created with NewServer. It is safe for concurrent use, and copies are
-// the same server.
+// Server offers tasks at unix sockets. It must be created with NewServer. It is safe for concurrent
+// use, and copies of a Server refer to the same server.
 type Server struct {
 	config  *Config
 	tracker *acomm.Tracker
@@ -53,7 +53,8 @@ func NewServer(config *Config) (*Server, error) {
 // Tracker returns the tracker for requests of handlers and for streams. It runs while the server does.
 func (s *Server) Tracker() *acomm.Tracker { return s.tracker }
 
-// RegisterTask registers the handler of a task, and replaces a former one. It takes effect with the next Start.
+// RegisterTask registers the handler of a task, and replaces any earlier handler. It takes effect
+// with the next Start.
 func (s *Server) RegisterTask(taskName string, handler TaskHandler) {
 	s.tasks.mu.Lock()
 	defer s.tasks.mu.Unlock()
@@ -72,8 +73,8 @@ func (s *Server) TaskSocketPath(taskName string) string {
 	return filepath.Join(s.config.SocketDir(), taskName, fmt.Sprintf("%d-%s.sock", s.config.TaskPriority(taskName), s.config.ServiceName()))
 }
 
-// Start creates the sockets of all tasks and of the tracker, and returns. Sockets that this provider has left when it
-// was killed are replaced. After an error, none is left.
+// Start creates the sockets of all tasks and of the tracker, and returns. Start replaces any sockets
+// that remain from a killed run of this provider. After an error, no socket remains.
 func (s *Server) Start() error {
 	if err := s.tracker.Start(); err != nil {
 		return err
@@ -138,7 +139,7 @@ func (s *Server) StopOnSignal(signals ...os.Signal) {
 	s.Stop()
 }
 
-// accept returns what the socket of a task does with requests.
+// accept returns the function that handles the requests at a task's socket.
 func accept(handler TaskHandler) wire.Accept {
 	return func(payload []byte) (wire.Response, func()) {
 		m, err := wire.DecodeRequest(payload)

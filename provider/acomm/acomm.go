@@ -33,7 +33,8 @@ import (
 	"github.com/kith-go/kith/internal/net/acomm"
 )
 
-// Errors for nil arguments, with the texts of the original where it has one.
+// Errors for nil arguments, with the same texts as in mistifyio/acomm, where that package has such
+// an error.
 var (
 	errNoAddr    = errors.New("missing addr")
 	errNoConn    = errors.New("missing conn")
@@ -80,7 +81,7 @@ func UnmarshalConnData(conn net.Conn, dest interface{}) error {
 func Stream(dest io.Writer, addr *url.URL) error {
 	switch {
 	case dest == nil:
-		return errors.New("missing dest") // before the stream is opened, which works only once
+		return errors.New("missing dest") // check first, because a stream can be opened only once
 	case addr == nil:
 		return errNoAddr
 	}

@@ -17,13 +17,14 @@ type MultiRequest struct {
 	responses map[string]*Response
 }
 
-// NewMultiRequest returns a MultiRequest whose requests a tracker tracks, with this timeout.
+// NewMultiRequest returns a MultiRequest that tracks its requests with the given tracker and
+// timeout.
 func NewMultiRequest(tracker *Tracker, timeout time.Duration) *MultiRequest {
 	return &MultiRequest{tracker: tracker, timeout: timeout, responses: make(map[string]*Response)}
 }
 
-// AddRequest tracks a request, which the caller sends afterwards. Its handlers are called as well. It must not be
-// called during Responses.
+// AddRequest tracks a request, which the caller sends afterwards. The request's own handlers are
+// still called. Do not call AddRequest while Responses is running.
 func (m *MultiRequest) AddRequest(name string, req *Request) error {
 	m.open.Add(1)
 	err := m.tracker.track(req, m.timeout, func(resp *Response) {

@@ -22,8 +22,8 @@ type Request struct {
 	ResponseHook *url.URL `json:"responsehook"`
 	// Args are the arguments, or nil.
 	Args *json.RawMessage `json:"args"`
-	// SuccessHandler is called with a response without an error, ErrorHandler with others. They may be nil, and are not
-	// sent.
+	// SuccessHandler is called for a response without an error, and ErrorHandler for a response with
+	// an error. Both may be nil, and neither is sent.
 	SuccessHandler ResponseHandler `json:"-"`
 	ErrorHandler   ResponseHandler `json:"-"`
 }
@@ -91,7 +91,7 @@ type Response struct {
 	Result *json.RawMessage `json:"result"`
 	// StreamURL is where more data can be read, once. It may be nil. See Stream.
 	StreamURL *url.URL `json:"stream_url"`
-	// Error is nil if the task succeeded. Of errors, only the text is sent.
+	// Error is nil if the task succeeded. Only the text of an error is sent.
 	Error error `json:"error"`
 }
 
@@ -127,7 +127,7 @@ func (r *Response) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// message returns what is sent of r.
+// message returns r in the form in which it is sent.
 func (r *Response) message() acomm.Response {
 	m := acomm.Response{ID: r.ID, StreamURL: r.StreamURL}
 	if r.Result != nil {

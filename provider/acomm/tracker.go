@@ -24,9 +24,10 @@ type Tracker struct {
 	tempDir string // to remove with the socket
 }
 
-// NewTracker returns a tracker for responses that arrive at the socket socketPath, or at one in a temporary directory
-// if that is empty. httpStreamURL is where ProxyStreamHandler is served; it may be nil. defaultTimeout applies to
-// requests without a timeout; if it is not positive, that is one minute.
+// NewTracker returns a tracker for responses that arrive at the socket socketPath, or at a socket in
+// a temporary directory if socketPath is empty. httpStreamURL is where ProxyStreamHandler is served;
+// it may be nil. defaultTimeout applies to requests without a timeout; if it is not positive, the
+// default is one minute.
 func NewTracker(socketPath string, httpStreamURL *url.URL, defaultTimeout time.Duration) (*Tracker, error) {
 	t := &Tracker{streams: httpStreamURL, timeout: defaultTimeout}
 	if socketPath == "" {
@@ -47,9 +48,9 @@ func (t *Tracker) Start() error { return t.tracker.Start() }
 const streamGrace = time.Second
 
 // Stop blocks until all requests have a response or have timed out, and all streams that are being
-// read have ended. After a second it closes the streams without a client, and from then on those
-// whose client reads nothing for three seconds. Then it removes the socket. Further requests are not
-// tracked.
+// read have ended. After a second, it closes the streams that have no client. From then on, it also
+// closes streams whose client reads nothing for three seconds. Then it removes the socket. Further
+// requests are not tracked.
 func (t *Tracker) Stop() {
 	defer time.AfterFunc(streamGrace, t.tracker.EndOffers).Stop()
 	t.tracker.Stop(context.Background())
@@ -64,9 +65,9 @@ func (t *Tracker) URL() *url.URL { return t.tracker.URL() }
 // Addr returns the path of the socket.
 func (t *Tracker) Addr() string { return t.URL().Path }
 
-// TrackRequest calls the handlers of req when its response arrives. If none arrives before the timeout, that is an
-// error, "response timeout". Call it before sending the request. It fails if the tracker does not run or if a request
-// with the same ID is tracked.
+// TrackRequest calls the handlers of req when its response arrives. If no response arrives before
+// the timeout, the request fails with the error "response timeout". Call TrackRequest before sending
+// the request. It fails if the tracker does not run or if a request with the same ID is tracked.
 func (t *Tracker) TrackRequest(req *Request, timeout time.Duration) error {
 	return t.track(req, timeout, req.HandleResponse)
 }
@@ -102,9 +103,10 @@ func (t *Tracker) HandleResponse(resp *Response) {
 	}
 }
 
-// ProxyUnix returns a request whose response hook is a unix socket. If req has another one, the tracker receives the
-// response and sends it to the hook of req, with a stream as ProxyStreamHTTPURL has it. That request is tracked and
-// must not be passed to TrackRequest. After an error, the request is nil.
+// ProxyUnix returns a request whose response hook is a unix socket. If req has another kind of hook,
+// the tracker receives the response and forwards it to that hook, after converting any stream URL
+// with ProxyStreamHTTPURL. The returned request is tracked and must not be passed to TrackRequest.
+// After an error, the request is nil.
 func (t *Tracker) ProxyUnix(req *Request, timeout time.Duration) (*Request, error) {
 	switch {
 	case req == nil:
@@ -129,9 +131,9 @@ func (t *Tracker) ProxyUnix(req *Request, timeout time.Duration) (*Request, erro
 	return &Request{ID: req.ID, Task: req.Task, ResponseHook: t.URL(), Args: req.Args}, nil
 }
 
-// NewStreamUnix returns the URL of a new socket in dir whose first client receives what src contains. The socket is
-// removed afterwards, or after one minute without a client, and src is closed. The tracker must run.
-// An empty dir means the directory for temporary files.
+// NewStreamUnix returns the URL of a new socket in dir. The socket's first client receives the
+// content of src. The socket is removed afterwards, or after one minute without a client, and src is
+// closed. The tracker must run. An empty dir means the directory for temporary files.
 func (t *Tracker) NewStreamUnix(dir string, src io.ReadCloser) (*url.URL, error) {
 	if src == nil {
 		return nil, errors.New("missing stream src")

@@ -16,11 +16,11 @@ type UnixListener struct {
 	limit    int
 	listener *net.UnixListener
 	conns    chan net.Conn  // closed when no more are accepted
-	open     sync.WaitGroup // connections until DoneConn, and the goroutine that accepts them
+	open     sync.WaitGroup // counts each connection until DoneConn, and the accepting goroutine
 }
 
-// NewUnixListener returns a listener for the socket at socketPath that accepts acceptLimit connections, or any number
-// if that is not positive.
+// NewUnixListener returns a listener for the socket at socketPath that accepts acceptLimit
+// connections, or any number if acceptLimit is not positive.
 func NewUnixListener(socketPath string, acceptLimit int) *UnixListener {
 	return &UnixListener{path: socketPath, limit: acceptLimit, conns: make(chan net.Conn)}
 }
@@ -64,8 +64,9 @@ func (ul *UnixListener) DoneConn(conn net.Conn) {
 	ul.open.Done()
 }
 
-// Stop removes the socket and blocks until all connections have been passed to DoneConn, at most for timeout if that is
-// positive. Meanwhile, NextConn must be called until it returns nil. Before Start, it does nothing.
+// Stop removes the socket and blocks until all connections have been passed to DoneConn, at most for
+// timeout if that is positive. Meanwhile, NextConn must be called until it returns nil. Before
+// Start, Stop does nothing.
 func (ul *UnixListener) Stop(timeout time.Duration) {
 	if ul.listener == nil {
 		return
