@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// timeout outlasts an election.
+	// timeout limits one call to the cluster. It is long enough for an election.
 	timeout = 5 * time.Second
-	// grace is how long calls wait for the first probe after a pause, and the length of a pause.
-	// Without it, the first burst after an outage would fail, however long ago that has ended.
+	// If no call has tried the cluster for grace, the outage may have ended meanwhile. Calls then
+	// wait up to grace for the next probe. Otherwise the first burst after an outage would fail,
+	// however long ago the outage ended.
 	grace = 250 * time.Millisecond
 )
 
 var errTimeout = fmt.Errorf("the cluster has not answered in %v: %w", timeout, context.DeadlineExceeded)
 
-// gate limits the time of calls to the cluster. During an outage it lets one at a time pass, the
-// probe. The zero gate is open.
+// gate limits the time of calls to the cluster. During an outage, it lets only one call pass at a
+// time. That call is the probe. The zero gate is open.
 type gate struct {
 	outage atomic.Pointer[error] // the cause; nil while the cluster answers
 
@@ -83,7 +84,8 @@ func (g *gate) enter(ctx context.Context) (isProbe bool, _ error) {
 	}
 }
 
-// beginProbe makes the caller the probe, or returns the running one and how long to wait for it.
+// beginProbe makes the caller the probe, unless a probe is running. In that case it returns that
+// probe's channel, and how long to wait for it.
 func (g *gate) beginProbe() (running <-chan struct{}, wait time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -12,7 +12,7 @@ type localCounts struct {
 
 	mu      sync.Mutex
 	byKey   map[string]*list.Element
-	windows list.List // of *localWindow; all are equally long, so the first ends first
+	windows list.List // holds *localWindow; all windows are equally long, so the first ends first
 }
 
 type localWindow struct {

@@ -9,13 +9,13 @@ import (
 )
 
 // Middleware returns middleware that counts each request as one call. client says who has sent the
-// request: use [ByAddress] or [ByPeer], or return the user that you have authenticated. Never return a header
-// that senders can choose freely. All requests for which client returns "" share one limit, so keep
-// the sign-in outside a limit for each user. Middleware panics if client is nil.
+// request: use [ByAddress] or [ByPeer], or return the user that you have authenticated. Never return
+// a header that senders can choose freely. All requests for which client returns "" share one limit,
+// so do not put the sign-in page behind a per-user limit. Middleware panics if client is nil.
 //
 // It answers 429 if the limit is used up, and 503 if the request cannot be counted, both with
 // Retry-After in seconds. A request is counted even if its sender hangs up. Replies get the headers
-// of go-chi/httprate, of which a 503 has only the first:
+// of go-chi/httprate, listed below. A 503 has only the first header:
 //
 //	X-RateLimit-Limit      Limit.Calls
 //	X-RateLimit-Remaining  Result.Remaining
@@ -37,7 +37,7 @@ func (l *Limiter) Middleware(client func(*http.Request) string) func(http.Handle
 				return
 			}
 
-			// The names are in canonical form, which Set need not copy.
+			// The names are in canonical form, so Set need not allocate a canonical copy.
 			header := w.Header()
 			header.Set("X-Ratelimit-Limit", calls)
 			if err != nil { // Allow has logged it

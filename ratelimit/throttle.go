@@ -9,13 +9,14 @@ import (
 // logInterval is the shortest time between two warnings of one kind.
 const logInterval = 10 * time.Second
 
-// throttle bounds the rate of a warning. A log that blocks holds up only one call.
+// throttle bounds the rate of a warning. If the logger blocks, it delays only one call.
 type throttle struct {
 	events atomic.Int64              // since the last warning
 	next   atomic.Pointer[time.Time] // when a warning is due; nil before the first
 }
 
-// do records an event. If a warning is due, it calls log with the number of events since the last one.
+// do records an event. If a warning is due, it calls log with the number of events since the last
+// warning.
 func (t *throttle) do(log func(events int64)) {
 	t.events.Add(1)
 

@@ -11,18 +11,18 @@ import (
 )
 
 // ErrUnknownProxy means that a request has passed a proxy whose visitors [ByAddress] cannot tell
-// apart. The error that wraps it has the call to write.
+// apart. The error that wraps it shows the call of ByAddress that would fix it.
 var ErrUnknownProxy = errors.New("ratelimit: unknown proxy: have the proxy append its sender to X-Forwarded-For, " +
 	"and pass its network to ratelimit.ByAddress; without such a proxy, use ratelimit.ByPeer")
 
 // proxyMark is on both sides of the proxy's address in a reserved client. It is random, so that no
-// visitor's text can pose as one, and make the log recommend an address.
+// visitor's text can pose as a reserved client and make the log recommend an address.
 var proxyMark = "<unknown proxy " + rand.Text() + ">"
 
 // sharedSpace is the range of RFC 6598. Some clouds and VPNs use it as a private network.
 const sharedSpace = "100.64.0.0/10"
 
-// visitorHeaders are those in which proxies name their senders, in canonical form.
+// visitorHeaders are the headers in which proxies name their senders, in canonical form.
 var visitorHeaders = []string{"X-Forwarded-For", "X-Real-Ip", "Forwarded"}
 
 // unknownProxy returns the reserved client if the request's peer has relayed it for another sender.
@@ -50,8 +50,8 @@ func isPrivate(addr netip.Addr) bool {
 }
 
 // isVisitor reports whether a header names the peer, as it does after middleware has copied that
-// header into RemoteAddr. Loopback must come first: with two proxies on this machine, it follows
-// every visitor.
+// header into RemoteAddr. A loopback peer counts only as the first address in the header, because
+// with two proxies on this machine, loopback follows every visitor's address.
 func isVisitor(r *http.Request, peer netip.Addr) bool {
 	isSeparator := func(c rune) bool { return strings.ContainsRune(",; \t", c) }
 	for _, name := range visitorHeaders {
@@ -68,7 +68,7 @@ func isVisitor(r *http.Request, peer netip.Addr) bool {
 	return false
 }
 
-// checkClient returns an error for the reserved client, also if a program has added text around it.
+// checkClient returns an error for the reserved client, even if a program has added text around it.
 func checkClient(client string) error {
 	_, rest, found := strings.Cut(client, proxyMark)
 	if !found {
