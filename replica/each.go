@@ -22,7 +22,7 @@ func Each[T any](r *Replica, name string, keys *kv.View[T], fn func(ctx context.
 		other, r.eaches[name] = r.eaches[name], f
 		r.work.workers = append(r.work.workers, f)
 	})
-	if other != nil { // the two would divide the shards, and each would skip the keys of the other's half
+	if other != nil { // the two calls would divide the shards, and each would skip its keys in the other's shards
 		r.fail(fmt.Errorf("replica: Each: %s already has the name %q; choose another name", other.name, name))
 	}
 }

@@ -39,7 +39,7 @@ func unlessEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// join is errors.Join on one line, so that the last line of a log has the first cause too.
+// join is errors.Join on one line, so that the last line of a log also shows the first cause.
 func join(errs ...error) (joined error) {
 	for _, err := range errs {
 		switch {

@@ -12,7 +12,7 @@ var errReturnedEarly = errors.New("it has returned before the stop; run work tha
 type function struct {
 	name string
 	run  func(context.Context) error
-	done chan struct{} // closed when it has returned, and its result is recorded
+	done chan struct{} // closed when the function has returned, and its result is recorded
 }
 
 func newFunction(origin string, run func(context.Context) error) *function {

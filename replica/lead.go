@@ -20,9 +20,10 @@ import (
 //
 // fn should run until its context ends. If it returns earlier or panics, the replica logs that,
 // gives up the position, and joins the group again after a pause. It also tries again if the group
-// refuses the member, as at a full quota. The pause doubles from about a second to 30 s at most.
-// After three failures in a row, the node's status has a problem, but /readyz still passes. The
-// count and the problem end when the group has had the same leaders for a minute after the pause.
+// refuses the member, for example because the quota is full. The pause doubles from about a second
+// to 30 s at most. After three failures in a row, the node's status shows a problem, but /readyz
+// still passes. The count and the problem end when the group has had the same leaders for a minute
+// after the pause.
 //
 // Only an invalid argument stops the replica, with group.ErrInvalid.
 func (r *Replica) Lead(g *group.Group, n int, fn func(ctx context.Context) error, options ...group.JoinOption) {
@@ -49,7 +50,9 @@ func (r *Replica) keepLeading(ctx context.Context, g *group.Group, n int, fn fun
 		return leaderError{errLeaderReturned}
 	}
 
-	// The wait for the next turn must not end a streak while the other leaders fail too.
+	// While this replica waits for its next turn, time passes without a failure. That must not end
+	// its streak of failures if the other leaders fail too, so each change of the leaders prolongs
+	// the streak.
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -74,7 +77,7 @@ func (r *Replica) keepLeading(ctx context.Context, g *group.Group, n int, fn fun
 	}
 }
 
-// watchLeaders calls changed whenever g has other members among its first n, until ctx ends.
+// watchLeaders calls changed whenever the first n members of g change, until ctx ends.
 func watchLeaders(ctx context.Context, g *group.Group, n int, changed func()) {
 	var last []group.MemberInfo
 	for ok := true; ok; ok = wakeup.Sleep(ctx, time.Second) { // a watch fails while the node has no state

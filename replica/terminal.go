@@ -9,21 +9,22 @@ import (
 )
 
 const (
-	// terminalPoll is the time between two looks at the terminal.
+	// terminalPoll is the time between two checks of the terminal.
 	terminalPoll = time.Second
-	// hangUpSpan is how far apart the end of a terminal and its SIGHUP can seem. Either can come first.
+	// hangUpSpan is the longest time between noticing the loss of a terminal and receiving its
+	// SIGHUP. Either can come first.
 	hangUpSpan = 3 * time.Second
 )
 
 // awaitHangUp blocks until the process loses its terminal or ctx ends, and reports whether a SIGHUP
-// has come with that loss. Any other SIGHUP asks for a reload, also in a process that has outlived
+// has come with that loss. Any other SIGHUP asks for a reload, even in a process that has outlived
 // its terminal. Without a terminal, awaitHangUp returns false at once.
 func awaitHangUp(ctx context.Context, hangUps <-chan os.Signal) bool {
 	if openTerminal() != nil {
 		return false
 	}
 
-	var last time.Time // of a SIGHUP
+	var last time.Time // when the last SIGHUP arrived
 	for poll := time.Tick(terminalPoll); !errors.Is(openTerminal(), syscall.ENXIO); {
 		select {
 		case <-hangUps:
