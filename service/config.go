@@ -28,30 +28,31 @@ type Config struct {
 	// a digit. Values are text without control characters. The limit is 4 KiB in all.
 	Labels map[string]string
 
-	// Health returns nil if the instance can take requests; without it, it always can. The instance
-	// serves after one success, and withdraws when Failures calls in a row return an error, panic or
-	// exceed Timeout; see also [ErrMaintenance]. All who may read the cluster's state can see the
-	// text of the error, which is updated once a minute.
+	// Health returns nil if the instance can take requests. If Health is nil, the instance is always
+	// healthy. The instance serves after one success, and withdraws when Failures calls in a row
+	// return an error, panic or exceed Timeout; see also [ErrMaintenance]. Anyone who may read the
+	// cluster's state can see the text of the error, which is updated once a minute.
 	//
 	// Health is called in a goroutine of its own, and never twice at the same time. Its context ends
 	// after Timeout, and with Close, which does not wait for it.
 	Health func(context.Context) error
-	// Interval is the pause between calls of Health, and Timeout the limit of one call. 0 means one
-	// second and three seconds.
+	// Interval is the pause between calls of Health, and Timeout the limit of one call. They default
+	// to one second and three seconds.
 	Interval, Timeout time.Duration
 	// Failures is how many calls of Health must fail in a row before the instance withdraws; 0
 	// means three.
 	Failures int
 
 	// TTL is how long an instance of a client stays listed after its program has died or was cut
-	// off; 0 is five seconds. An instance of a node ends with the node's session instead.
+	// off; 0 means five seconds. An instance of a node ends with the node's session instead.
 	TTL time.Duration
 	// Logger receives a record when the instance withdraws, is lost, or returns. The default is the
-	// node's logger; a client logs nothing without one.
+	// node's logger; a client has no default, and logs nothing.
 	Logger *slog.Logger
 }
 
-// record returns what the cluster stores about the instance, or what is wrong with c or the name.
+// record returns the record that the cluster stores for the instance, or an error if c or the name
+// is invalid.
 func (c Config) record(name string) (registration.Record, error) {
 	if err := registration.CheckName(name); err != nil {
 		return registration.Record{}, err

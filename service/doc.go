@@ -10,8 +10,8 @@
 //	defer registration.Close()
 //
 // A registration returns by itself after a partition, a lost session or a restart of its agent.
-// While its health function fails it is withdrawn: lists show it apart from the others, with the
-// reason. Any node or client can follow the instances of a service:
+// While its health function fails it is withdrawn: lists show it separately from the other
+// instances, with the reason. Any node or client can follow the instances of a service:
 //
 //	for view, err := range node.Services().Watch(ctx, "api") {
 //		if err != nil { … }
@@ -21,10 +21,10 @@
 // A watch keeps its last list while the cluster has no majority, and marks it with [View.Stale].
 // Keep using those addresses. An empty list always means that the service has no instances.
 //
-// The instances of a service are the members of the group "service/NAME". Close and kith's Node.Leave
-// remove an instance at once. One that crashes or is cut off is listed until its session ends, so
-// callers must expect an address that does not answer. After an outage of the majority, instances
-// can be missing for a moment.
+// The instances of a service are the members of the group "service/NAME". Close and kith's
+// Node.Leave remove an instance at once. An instance that crashes or is cut off is listed until its
+// session ends, so callers must expect an address that does not answer. After an outage of the
+// majority, instances can be missing for a moment.
 //
 // Module contrib/grpc has a resolver for gRPC.
 //
@@ -39,9 +39,9 @@
 //
 //	{"address": "10.0.0.9:6379", "labels": {"role": "replica"}}
 //
-// Renew the session, and join again when it has ended. To withdraw, PUT the same with a reason, as in
-// "withdrawn": "loading". Add "fallback": true to stay in the fallback. An agent's reverse proxy at
-// /services hides the routes below that path.
+// Renew the session, and join again when it has ended. To withdraw, PUT the same body with a reason,
+// as in "withdrawn": "loading". Add "fallback": true to stay in the fallback. An agent's reverse
+// proxy at /services hides the routes below that path.
 //
 // # Prometheus
 //

@@ -9,7 +9,8 @@ import (
 	"github.com/kith-go/kith/internal/registration"
 )
 
-// reasonInterval is the least time between two reasons of one withdrawal. Each is a write.
+// reasonInterval is the least time between two updates of a withdrawal's reason. Each update is a
+// write.
 const reasonInterval = time.Minute
 
 // checker calls a health function, one call at a time. It is not safe for concurrent use.
@@ -37,7 +38,7 @@ func (c *checker) check(ctx context.Context) error {
 	returned := make(chan struct{})
 	result := errors.New("the health check ended its goroutine")
 	c.returned = returned
-	go func() { // the program decides when it ends
+	go func() { // may outlive check, because the health function can ignore its context
 		defer close(returned)
 		defer func() {
 			if p := recover(); p != nil {
@@ -64,19 +65,19 @@ func (c *checker) check(ctx context.Context) error {
 	return result
 }
 
-// verdict decides from the results of checks whether an instance serves. The zero value precedes the
-// first check.
+// verdict decides from the results of checks whether an instance serves. The zero value is the
+// verdict before the first check.
 type verdict struct {
 	reason   string    // why the instance is withdrawn, "" if it serves
-	since    time.Time // when it began to serve, or withdrew
-	fallback bool      // it has served, and has not withdrawn on purpose
+	since    time.Time // when the instance began to serve, or withdrew
+	fallback bool      // the instance has served, and has not withdrawn on purpose
 
 	reasonSince time.Time // when reason was set
-	failures    int       // checks in a row
+	failures    int       // failed checks in a row
 }
 
-// next returns the verdict after a check that has ended now, with the error failure or nil. An
-// instance that serves withdraws after limit failures in a row.
+// next returns the verdict after a check that has ended now, with the error failure, which is nil
+// for a success. An instance that serves withdraws after limit failures in a row.
 func (v verdict) next(now time.Time, failure error, limit int) verdict {
 	serves := v.reason == "" && !v.since.IsZero()
 	if failure == nil && serves {

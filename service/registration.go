@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// writeTimeout bounds an update of the member, and leaving.
+	// writeTimeout limits each call that updates or removes the member.
 	writeTimeout = 5 * time.Second
 	// minPause and maxPause bound the pause between attempts to join.
 	minPause, maxPause = 50 * time.Millisecond, 2 * time.Second
@@ -40,7 +40,7 @@ type Registration struct {
 	log     *slog.Logger
 
 	wanted   atomic.Pointer[state] // nil before the first check
-	unlisted atomic.Pointer[error] // why the cluster may lack the instance, nil if it has it
+	unlisted atomic.Pointer[error] // why the instance may not be listed; nil if it is listed
 
 	cancel     context.CancelCauseFunc
 	registered chan struct{} // closed after the first join
@@ -59,11 +59,12 @@ type state struct {
 //
 // Register calls cfg.Health once, and then blocks until the cluster has the instance, withdrawn or
 // not, or until ctx ends. It waits for an agent and for a majority. ctx limits only that wait; the
-// contexts of cfg.Health have its values.
+// contexts of cfg.Health have the values of ctx.
 //
 // After an error there is no registration. Errors are [ErrInvalid], the errors of group.Group.Join,
-// such as group.ErrTaken if this node has the address already, and an agent's refusal of the token.
-// Once Register has succeeded, the registration retries after any error; see [Registration.Err].
+// such as group.ErrTaken if this node has already registered the address, and an agent's refusal of
+// the token. Once Register has succeeded, the registration retries after any error; see
+// [Registration.Err].
 func (r *Registry) Register(ctx context.Context, name string, cfg Config) (*Registration, error) {
 	const op = "register service"
 	record, err := cfg.record(name)
@@ -132,7 +133,8 @@ func (r *Registration) Close() error {
 	return r.leaveErr
 }
 
-// problems returns the sentences for the status of the owner, and none once the registration ends.
+// problems returns the problems to show in the status of the node or client. It returns none once
+// the registration ends.
 func (r *Registration) problems(running context.Context) []string {
 	if err := r.Err(); err != nil && running.Err() == nil && !errors.Is(err, errFirstAttempt) {
 		return []string{phrase.Error(err)}
@@ -144,7 +146,7 @@ func (r *Registration) problems(running context.Context) []string {
 func (r *Registration) run(ctx context.Context, record registration.Record) {
 	defer close(r.done)
 
-	log, queue := logqueue.Wrap(cmp.Or(r.cfg.Logger, r.backend.Logger)) // a blocked log delays nothing
+	log, queue := logqueue.Wrap(cmp.Or(r.cfg.Logger, r.backend.Logger)) // so that a blocked logger delays nothing
 	defer queue.Close()
 	r.log = log.With("service", r.name, "address", r.cfg.Address)
 
@@ -162,7 +164,7 @@ func (r *Registration) run(ctx context.Context, record registration.Record) {
 }
 
 // checkAll turns the results of the health function into states, until ctx ends. It calls checked
-// after each.
+// after each new state.
 func (r *Registration) checkAll(ctx context.Context, record registration.Record, checked func()) {
 	c := checker{health: r.cfg.Health, timeout: r.cfg.Timeout}
 	var v verdict
@@ -227,7 +229,7 @@ func (r *Registration) keep(ctx context.Context) error {
 			}
 			joined, failing = true, false
 
-			leave(ctx, former) // only now, so that the list has no gap; after an error it expires
+			leave(ctx, former) // only now, so that the list has no gap; if this fails, the former member expires
 			began := time.Now()
 			err, former = r.hold(ctx, member, s), &member
 			if time.Since(began) > maxPause {
@@ -245,15 +247,16 @@ func (r *Registration) keep(ctx context.Context) error {
 		failing = true
 
 		if member.Context != nil && !errors.Is(err, outcome.ErrSessionEnded) {
-			leave(ctx, former) // it was revoked, or its data is unknown
+			leave(ctx, former) // the member was revoked, or its data is unknown
 		}
 		backoff.Sleep(ctx)
 	}
 	return leave(context.WithoutCancel(ctx), former)
 }
 
-// hold gives the member each new state, until ctx ends or the member can no longer be used. That
-// includes a failed update, which could still take effect after the next one.
+// hold writes each new state to the member, until ctx ends or the member can no longer be used. A
+// failed update also makes the member unusable, because that update could still take effect after
+// the next update.
 func (r *Registration) hold(ctx context.Context, member Member, s *state) error {
 	for {
 		select {

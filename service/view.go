@@ -13,8 +13,8 @@ type View struct {
 	Name string `json:"name"`
 	// Instances take requests. They are sorted by address, and each address occurs once.
 	Instances []Instance `json:"instances"`
-	// Withdrawn take no requests; each has a reason. Members of the service's group that are not
-	// valid registrations are here, too, without an address.
+	// Withdrawn are the instances that take no requests, each with a reason. It also lists members
+	// of the service's group that are not valid registrations. They have no address.
 	Withdrawn []Instance `json:"withdrawn"`
 	// Fallback has the instances in Withdrawn that have served before, and have not withdrawn on
 	// purpose. Try them if no instance serves: a shared dependency can fail all checks while most
@@ -32,11 +32,13 @@ type Instance struct {
 	Address string `json:"address"`
 	// Labels are the labels from the instance's [Config].
 	Labels map[string]string `json:"labels,omitempty"`
-	// Node is the node that has registered the instance, or the agent through which a client has.
+	// Node is the node that has registered the instance, or the agent through which a client has
+	// registered it.
 	Node string `json:"node"`
 	// Reason is why the instance is withdrawn, "" if it is not.
 	Reason string `json:"reason,omitempty"`
-	// Since is when it began to serve, or withdrew, by its own clock; zero if it has not said so.
+	// Since is when the instance began to serve or withdrew, by its own clock. It is zero if the
+	// instance has not reported that time.
 	Since time.Time `json:"since,omitzero"`
 }
 
