@@ -14,8 +14,9 @@ import (
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-// whyUnserved returns what the workers report about a shard for which a call has waited in vain, or
-// "". Many calls can ask at once, so it decodes less than Status does.
+// whyUnserved returns the workers' explanation of why a shard takes no calls, or "". It is used
+// after a call has given up waiting. Many calls can give up at once, so it decodes less than Status
+// does.
 func (s *Set) whyUnserved(index int) (cause string) {
 	var workers []*state.Slot
 	var holder *state.Slot
@@ -46,7 +47,8 @@ func (s *Set) whyUnserved(index int) (cause string) {
 	return cmp.Or(cause, blocked)
 }
 
-// ledgerOf returns the ledger of the plan in a worker's slot, an empty one if there is none.
+// ledgerOf returns the ledger of the plan in a worker's slot, or an empty ledger if the slot has no
+// plan.
 func ledgerOf(slot *state.Slot) record.Ledger {
 	var p struct {
 		Ledger record.Ledger `json:"ledger"`

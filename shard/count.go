@@ -13,13 +13,14 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// yieldPatience is how long a worker with the count of the set's journals waits for workers with
-// another count to leave.
+// yieldPatience is how long a new worker waits for workers with a different count to leave. A worker
+// waits only if its own count matches the set's journals.
 const yieldPatience = 30 * time.Second
 
 // agreeOnCount waits until all workers ahead of slot use this worker's count. So two workers with
-// different counts never both start. It fails if the first worker uses another count and does not
-// yield; others with another count fail in the same way, and leave.
+// different counts never both start. It fails if the first worker uses a different count and does
+// not yield. If a later worker uses a different count, agreeOnCount waits, because that worker fails
+// its own check and leaves.
 func (w *worker) agreeOnCount(slot *queue.Slot) error {
 	defer w.replica.Listen(w.set.group, w.mailbox.signal)()
 
@@ -53,7 +54,8 @@ func (w *worker) agreeOnCount(slot *queue.Slot) error {
 	}
 }
 
-// displaces reports whether these workers, which use another count, will yield to a worker of s.
+// displaces reports whether the given workers, which use a different count, will stop in favor of a
+// worker of s; see checkCount.
 func (s *Set) displaces(workers []*state.Slot) bool {
 	stays := func(slot *state.Slot) bool {
 		w := record.DecodeWorker(slot)
@@ -62,7 +64,8 @@ func (s *Set) displaces(workers []*state.Slot) bool {
 	return s.journalCount() == s.count && !slices.ContainsFunc(workers, stays)
 }
 
-// checkCount stops this worker if no shard runs, and another waits with the count of the journals.
+// checkCount stops this worker if its count is wrong: another worker has a different count that
+// matches the set's journals. It does nothing while any worker has a shard that runs well.
 func (m *localMember) checkCount() {
 	if m.isLeaving() || slices.ContainsFunc(m.view.Members(), func(w record.Member) bool { return w.Serves }) {
 		return

@@ -17,7 +17,8 @@ import (
 // eachCount is the number of shards of Each. It never changes, because all workers must agree on it.
 const eachCount = 256
 
-// Causes with which the context of a call of [Each] ends, beside those of a shard's context.
+// Causes with which the context of a call of [Each] ends, in addition to the causes of a shard's
+// context.
 var (
 	// ErrKeyChanged means that the key has a new value.
 	ErrKeyChanged = errors.New("shard: the key has changed")
@@ -25,7 +26,7 @@ var (
 	ErrKeyDeleted = errors.New("shard: the key was deleted")
 )
 
-// Node is what [Each] needs of a node. *kith.Node implements it.
+// Node is the subset of a node's methods that [Each] uses. *kith.Node implements it.
 type Node interface {
 	Shards(name string, count int, options ...Option) *Set
 	AddProblems(check func() []string) (remove func())
@@ -42,11 +43,11 @@ type Node interface {
 // session of its node has ended. In a move, all keys of a shard wait for the slowest call. To
 // fence a write, use [FromContext].
 //
-// If fn returns nil, the key rests until it changes or moves. If fn returns an error or panics, or
-// the value cannot be decoded, only that key starts again. The pause before that doubles from about
-// a second to 30 s at most. Failures are logged, up to 20 different ones a minute. After three in a
-// row, the node's status has a problem. It ends with the key's next change or move, when fn returns
-// nil, or a minute after the last pause.
+// If fn returns nil, it is not called again until the key changes or moves. If fn returns an error
+// or panics, or the value cannot be decoded, only that key starts again. The pause before that
+// doubles from about a second to 30 s at most. Failures are logged, up to 20 different failures a
+// minute. After three failures in a row, the node's status shows a problem. The problem ends with
+// the key's next change or move, when fn returns nil, or a minute after the last pause.
 //
 // The keys are divided among the 256 shards of the set with this name, by [Of]. So all nodes must
 // pass the same prefix, and other work needs another name. Every node keeps the names of all keys
@@ -99,7 +100,7 @@ type each[T any] struct {
 type keyCall struct {
 	entry   kv.Entry
 	cancel  context.CancelCauseFunc
-	stopped func()        // nil until the call is told to stop; then ends the report of work that does not stop
+	stopped func()        // ends the warning that the call does not stop; nil until the call is told to stop
 	done    chan struct{} // closed when the function and the pause have ended
 	failed  bool          // set before done is closed
 }
@@ -151,8 +152,9 @@ func (e *each[T]) runShard(ctx context.Context, s *Shard) error {
 	}
 }
 
-// settle stops the call for a key if now has another value, and reports whether to start a new call.
-// The zero entry means that the key does not exist.
+// settle compares the call for a key with now, the key's current entry, and stops the call if the
+// value differs. It reports whether to start a new call. The zero entry means that the key does not
+// exist.
 func (e *each[T]) settle(calls map[string]*keyCall, key string, now kv.Entry) (start bool) {
 	c := calls[key]
 	if c == nil {

@@ -36,7 +36,7 @@ func (x *keyIndex) follow(ctx context.Context, store *kv.Store, prefix string) e
 			case kv.Written, kv.Deleted, kv.Expired:
 				key := strings.Clone(change.Key[len(prefix):])
 				x[Of(key, eachCount)].set(key, change.Kind == kv.Written)
-			case kv.Synced: // the stream does not name the keys that were deleted before
+			case kv.Synced: // the watch has started over, and does not report keys that were deleted meanwhile
 				x.update(func(b *keyBucket) {
 					b.synced = true
 					wakeup.Signal(b.wake)
@@ -92,8 +92,8 @@ func (b *keyBucket) markLocked(key string) {
 	}
 }
 
-// open begins to collect changes for an owner, and counts all keys as changed. The result has a
-// value when there are changes to take.
+// open begins to collect changes for an owner, and counts all keys as changed. The returned channel
+// gets a signal when there are changes to take.
 func (b *keyBucket) open() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -104,7 +104,8 @@ func (b *keyBucket) open() <-chan struct{} {
 	return b.wake
 }
 
-// takeChanged returns the keys that may have changed since the last call. calls are the owner's.
+// takeChanged returns the keys that may have changed since the last call. The argument calls has the
+// owner's calls, by key.
 func (b *keyBucket) takeChanged(calls map[string]*keyCall) map[string]bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -119,7 +120,7 @@ func (b *keyBucket) takeChanged(calls map[string]*keyCall) map[string]bool {
 	return changed
 }
 
-// close ends what open began.
+// close stops collecting changes for the owner.
 func (b *keyBucket) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

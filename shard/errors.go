@@ -8,22 +8,23 @@ import (
 	"github.com/kith-go/kith/shard/internal/rules"
 )
 
-// Errors of this package. Calls also return those that package kith defines for all calls to the
-// cluster.
+// Errors of this package. Calls also return the errors that package kith defines for all calls to
+// the cluster.
 var (
 	// ErrInvalid is returned for an invalid name, count or option.
 	ErrInvalid = outcome.ErrInvalid
 	// ErrCount means that the workers use another number of shards. The error contains a
 	// *CountError.
 	ErrCount = errors.New("shard: the counts differ")
-	// ErrNoOwner means that the shard has no owner or, for [Set.Call], none that accepts calls.
+	// ErrNoOwner means that the shard has no owner. For [Set.Call], it can also mean that the owner
+	// does not accept calls.
 	ErrNoOwner = errors.New("shard: no owner")
 	// ErrNoWorkers means that no node runs the set. It also matches ErrNoOwner.
 	ErrNoWorkers = fmt.Errorf("%w: the set has no workers", ErrNoOwner)
 	// ErrStuck is returned by [Set.Run] if functions have not returned after their contexts ended.
 	ErrStuck = errors.New("shard: a function does not return")
-	// ErrDrainTimeout is the cause with which the context of a shard, or of a call that it handles,
-	// ends if draining takes too long. See [DrainTimeout].
+	// ErrDrainTimeout is the cause of a shard's context if draining takes too long. The contexts of
+	// the shard's running calls end with the same cause. See [DrainTimeout].
 	ErrDrainTimeout = errors.New("shard: draining took too long")
 	// ErrLoadTimeout is the cause with which the context of a shard ends if loading takes too long,
 	// and another worker can take the shard. See [LoadTimeout].

@@ -14,7 +14,8 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// setView replaces the view. The planner and the review of this worker notice that by themselves.
+// setView replaces the view. The caller need not notify the planner or the review, because both
+// detect a new view by comparing pointers.
 func (m *localMember) setView(v *plan.View) {
 	if v.IsDrained() != m.view.IsDrained() {
 		m.markParts()
@@ -85,7 +86,7 @@ func (m *localMember) adopt(p *record.Plan) {
 		}
 	}
 
-	if p.Revision >= m.id && p.Moves > 0 { // otherwise it is older than this worker, or changes no owner
+	if p.Revision >= m.id && p.Moves > 0 { // skip plans that are older than this worker, or change no owner
 		m.set.manager.timeline.Add(timeline.Event{
 			Kind:  timeline.Shards,
 			Text:  fmt.Sprintf("shards %s: new owners for %d of %d, on %s", m.set.name, p.Moves, m.set.count, phrase.Count(len(p.WorkerIDs()), "worker")),

@@ -13,18 +13,19 @@ import (
 const (
 	// Up to maxSharedRecords records of up to maxSharedRecord bytes share a transaction.
 	maxSharedRecords, maxSharedRecord = 64, 4 << 10
-	// maxYields is how often in a row a batch lets other goroutines run without growing.
+	// maxYields is how many times in a row a batch yields the processor without gaining a record,
+	// before the batch is sent.
 	maxYields = 8
 )
 
-// batcher lets the journals of one set on a node share transactions. Alone, their writes arrive too
-// far apart to fill a log entry. The zero value is ready. It is safe for concurrent use.
+// batcher lets the journals of one set on a node share transactions. Without it, their writes would
+// arrive too far apart to fill a log entry. The zero value is ready. It is safe for concurrent use.
 type batcher struct {
 	mu   sync.Mutex // guards last, and the first two fields of each batch
 	last *batch
 }
 
-// batch is records in one transaction, which the writer of the first one sends.
+// batch is a group of records that share one transaction. The writer of the first record sends it.
 type batch struct {
 	txns   []journal.Txn
 	closed bool
@@ -35,8 +36,9 @@ type batch struct {
 	err    error
 }
 
-// commit is store.commit for a transaction that writes one record. The result has no Results. If
-// the shared transaction has no effect, t is sent alone, so that no journal fails for another.
+// commit is store.commit for a transaction that writes one record. The result has no Results. If the
+// shared transaction has no effect, t is sent alone, so that one journal's failure does not fail the
+// others.
 func (b *batcher) commit(ctx context.Context, store journalStore, t journal.Txn, limit int) (kv.TxnResult, error) {
 	own, before, first := b.join(t, limit)
 	if first {
@@ -59,13 +61,14 @@ func (b *batcher) commit(ctx context.Context, store journalStore, t journal.Txn,
 	return kv.TxnResult{Succeeded: own.result.Succeeded, Revision: own.result.Revision}, own.err
 }
 
-// join adds a transaction to the last batch or, as the first one, to a new batch after that.
+// join adds a transaction to the last batch. If that batch is closed or full, join starts a new
+// batch, and first is true. The result before is the batch to wait for, or nil.
 func (b *batcher) join(t journal.Txn, limit int) (own, before *batch, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	if first = b.last == nil || b.last.closed || len(b.last.txns) >= limit; first {
-		if b.last != nil && b.last.closed { // a full one is not waited for
+		if b.last != nil && b.last.closed { // do not wait for a batch that is only full
 			before = b.last
 		}
 		b.last = &batch{done: make(chan struct{})}
@@ -74,7 +77,9 @@ func (b *batcher) join(t journal.Txn, limit int) (own, before *batch, first bool
 	return b.last, before, first
 }
 
-// await waits for the batch before, and lets its writers run as long as they return with records.
+// await waits until the previous batch is done. It then yields the processor, so that the writers of
+// that batch can add their next records to own. It stops when own has the expected size or no longer
+// grows.
 func (b *batcher) await(ctx context.Context, meter *late.Meter, own, before *batch, limit int) {
 	if before == nil {
 		return

@@ -26,12 +26,12 @@ func HandleRead[State, Event, Result, Query, Reply any](m *Machine[State, Event,
 }
 
 // Read asks the [Machine] of the key's shard for a part of its state; see [HandleRead]. The reply
-// reflects all events that were acknowledged before the call. Read writes nothing, and no owner of
-// any release takes it for an event.
+// reflects all events that were acknowledged before the call. Read writes nothing, and an owner
+// never mistakes it for an event, whatever release the owner runs.
 //
 //	holder, err := shard.Read[string](ctx, seats, "12A", "holder", "12A")
 //
-// Read blocks and retries as [Do] does. The outcome of every error is not done. Errors:
+// Read blocks and retries as [Do] does. Every error has the outcome NotDone. Errors:
 //   - [ErrInvalid]: the owner has no read with this name, does not know a field of the query, or its
 //     function has panicked.
 //   - transport.ErrEncoding: the reply does not fit Reply. Unknown fields are ignored.
@@ -43,7 +43,7 @@ func Read[Reply, Query any](ctx context.Context, to Sender, key, name string, qu
 		return reply, notDone(op, key, err)
 	}
 
-	// Only machines get calls with a request ID. They do not store that of a read.
+	// Only machines get calls with a request ID. They do not store the ID of a read.
 	m, err := sendUntilKnown(ctx, to, Request{Key: key, ID: "read", Event: body})
 	if e, ok := errors.AsType[*outcome.Error](err); ok {
 		return reply, &outcome.Error{Op: op, Name: e.Name, Err: e.Err, Hint: e.Hint, Outcome: outcome.NotDone}

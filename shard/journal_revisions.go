@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// A worker of a set with journals notes the revision every busySample while that changes. It
-	// polls, because a subscription would make the leader feed each event to observers at once.
+	// A worker of a set with journals samples the cluster's revision: every busySample while the
+	// revision changes, and otherwise every idleSample. It polls, because a subscription would make
+	// the leader feed each event to observers at once.
 	busySample, idleSample = 250 * time.Millisecond, 2 * time.Second
-	// maxSamples cover the retries of Do.
+	// maxSamples is enough samples to cover the time during which Do retries.
 	maxSamples = int(journal.RetryTime / busySample)
 )
 
@@ -43,7 +44,8 @@ func (r *revisionTimes) add(revision uint64) bool {
 	return true
 }
 
-// seen returns the earliest known time at which this node had a revision that it has now.
+// seen returns the time of the first sample at or after the given revision, or the current time if
+// there is no such sample. This node must already have the revision.
 func (r *revisionTimes) seen(revision uint64) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,7 +57,7 @@ func (r *revisionTimes) seen(revision uint64) time.Time {
 	return r.samples[i].at
 }
 
-// sampleRevisions fills w.revisions until the worker is to stop.
+// sampleRevisions fills w.revisions until the worker is told to stop.
 func (w *worker) sampleRevisions() {
 	prefix := journal.SetPrefix(w.set.name)
 	for pause := busySample; wakeup.Sleep(w.ctx, pause); {
@@ -68,7 +70,8 @@ func (w *worker) sampleRevisions() {
 	}
 }
 
-// standstill returns how long the journal of a shard that this worker has just got has been unchanged.
+// standstill returns how long a shard's journal has been unchanged. Call it when this worker has
+// just acquired the shard.
 func (w *worker) standstill(index int) (s journal.Standstill) {
 	_ = w.replica.View(func(m *state.Machine) {
 		s = journal.FindStandstill(m, w.set.name, w.set.count, index, w.revisions.seen)

@@ -8,8 +8,9 @@ import (
 	"github.com/kith-go/kith/internal/phrase"
 )
 
-// JournalWarnings returns a sentence for each set with journals on this node whose last snapshot has
-// failed, so that they grow. It does not block. Applications find them in kith.Checkup.
+// JournalWarnings returns one warning for each set on this node in which the last snapshot of a
+// journal has failed. Such a journal keeps growing. JournalWarnings does not block. Applications
+// find the warnings in kith.Checkup.
 func (m *Manager) JournalWarnings() (warnings []string) {
 	m.mu.Lock()
 	servers := maps.Clone(m.servers)

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// About the most bytes of an owner record, of a worker's ID in a member name, of a worker
-	// record without its failures, and of a plan's entry for a worker without its name.
+	// Approximate upper bounds, in bytes, for: an owner record; a worker's ID in a member name; a
+	// worker record without its failures; and a plan's entry for a worker, without the name.
 	ownerBytes, idBytes, recordBytes, planWorkerBytes = 24, 10, 256, 36
 
 	// quotaCheck is how often an idle worker looks at the quota.
 	quotaCheck = 4 * time.Second
-	// tightPause is about how long successors stay away after the quota was almost used up.
+	// tightPause is about how long a worker stays out of its successor slots after the quota was
+	// almost used up.
 	tightPause = 10 * time.Second
 )
 
@@ -33,11 +34,12 @@ func isFull(u state.Usage) bool { return u.OtherQuota-u.Other < reserve(u)/8 }
 
 // planBytes returns about how large the slot with the plan is. node is a typical name of a node.
 func planBytes(count, workers int, node string) int {
-	digits := max(len(strconv.Itoa(workers)), 2) // -1 has two
+	digits := max(len(strconv.Itoa(workers)), 2) // -1 has two characters
 	return 2*(digits+1)*count + workers*(planWorkerBytes+len(node)) + 2*recordBytes
 }
 
-// setBytes returns about what a set takes of the quota when each shard has an owner and a successor.
+// setBytes returns about how much of the quota a set uses when each shard has an owner and a
+// successor.
 func setBytes(name string, count, workers int, node string) int64 {
 	member := len(node) + idBytes
 	lock := state.QueueBytes(len(state.ShardLock(name, count)), 2, 2*member+ownerBytes)
@@ -47,8 +49,8 @@ func setBytes(name string, count, workers int, node string) int64 {
 
 // CheckLimits returns the error with which [Set.Run] would refuse a new worker because the limits of
 // the cluster have no room for the set: kv.ErrQuota or kv.ErrTooLarge, with the limit to raise. It
-// does not block: it reads this node's copy of the state. Other errors are [ErrInvalid], and why the
-// node has no state.
+// does not block: it reads this node's copy of the state. Other errors are [ErrInvalid], and the
+// reason why the node has no state.
 func (s *Set) CheckLimits() error {
 	refusal := s.invalid
 	if refusal == nil {
@@ -60,8 +62,8 @@ func (s *Set) CheckLimits() error {
 }
 
 // checkLimits returns an error if the limits of the cluster have no room for a set that starts, or
-// if the plan has no room for another worker. id is the worker's token in the group, 0 before it
-// has one.
+// if the plan has no room for another worker. id is the worker's token in the group, or 0 before the
+// worker has joined.
 func (s *Set) checkLimits(m *state.Machine, id uint64) error {
 	node := s.manager.queues.Name()
 	group, _ := m.Queue(statepb.QueueName_GROUP, s.group)
@@ -78,13 +80,13 @@ func (s *Set) checkLimits(m *state.Machine, id uint64) error {
 		}
 	}
 
-	if s.usedBytes(m) > 0 { // it runs, and another worker can only help
+	if s.usedBytes(m) > 0 { // the set already runs, and another worker can only help
 		return nil
 	}
 
 	usage, needed := m.UsageFor(s.client), setBytes(s.name, s.count, workers, node)
 	room, others := usage.OtherQuota-reserve(usage), usage.Other-group.Size()
-	if others+s.manager.sizes.total(m)+needed <= room { // promisedBytes is less, and reads every lock
+	if others+s.manager.sizes.total(m)+needed <= room { // a cheap upper bound; promisedBytes reads every lock
 		return nil
 	}
 
@@ -105,7 +107,7 @@ func raiseValueLimit(size int) string {
 	return fmt.Sprintf("use fewer shards, or raise the limit: kith limits value_bytes=%dKiB", 2*size>>10+1)
 }
 
-// usedBytes returns what the locks of the set take of the quota.
+// usedBytes returns how much of the quota the locks of the set use.
 func (s *Set) usedBytes(m *state.Machine) (size int64) {
 	for q := range m.Queues(statepb.QueueName_LOCK, s.group+"/", "") {
 		if set, _, _ := state.ShardOfLock(q.Name); set == s.name {
@@ -115,8 +117,9 @@ func (s *Set) usedBytes(m *state.Machine) (size int64) {
 	return size
 }
 
-// promisedBytes returns what the sets that are older than that of group have yet to take of the
-// quota. So of two sets that start together, the first one gets the room.
+// promisedBytes returns how much more of the quota the older sets will need. A set is older if its
+// first worker joined before the first worker in group. So if two sets start together, the older set
+// gets the room.
 func (m *Manager) promisedBytes(machine *state.Machine, group state.Queue) (size int64) {
 	for q := range machine.Queues(statepb.QueueName_GROUP, state.ShardPrefix, "") {
 		if len(group.Slots) > 0 && q.Slots[0].Token >= group.Slots[0].Token {
@@ -134,13 +137,14 @@ func (m *Manager) promisedBytes(machine *state.Machine, group state.Queue) (size
 // quota is the state of a localMember that concerns the quota of locks.
 type quota struct {
 	tight    bool      // see checkQuota
-	tightEnd time.Time // it stays so until then
-	due      time.Time // of watchQuota
+	tightEnd time.Time // tight stays set at least until this time
+	due      time.Time // when watchQuota checks next
 }
 
 // checkQuota makes this worker leave the queues in which it is the successor when the quota is
-// almost used up: sessions and the owners of shards need it more. It returns after a random pause,
-// so that the workers do not overrun the quota together, and only if all its slots have room.
+// almost used up: sessions and the owners of shards need the space more. The worker re-enters those
+// queues only if all its slots fit, and only after a random pause, so that the workers do not
+// overrun the quota together.
 func (m *localMember) checkQuota(u state.Usage) {
 	free := u.OtherQuota - u.Other
 	slot := state.QueueBytes(0, 1, len(m.set.manager.queues.Name())+idBytes) - state.QueueBytes(0, 0, 0)

@@ -12,19 +12,21 @@ import (
 )
 
 const (
-	// Without MaxLoads, loads are limited only while so many shards have failed to load within
-	// failedLoadsFor. Fewer suggest a fault of those shards, not of what they load from.
+	// Without MaxLoads, loads are limited only while failedLoads different shards have failed to
+	// load within failedLoadsFor. Fewer failures suggest a fault in those shards, not in the system
+	// that they load from.
 	failedLoads, failedLoadsFor = 3, 10 * time.Minute
 
 	// A worker then loads defaultLoads shards at a time, and two more for each load in a row that has
 	// taken at most fastLoad.
 	defaultLoads, fastLoad = 16, 250 * time.Millisecond
 
-	// maxFailedLoad is the longest time after which an error is taken for that of a load, in a set
-	// that has not finished any.
+	// In a set that has never finished a load, an error counts as a failed load only if it occurs
+	// within maxFailedLoad of the function's start.
 	maxFailedLoad = 2 * time.Minute
 
-	// loadHops allows for a load that makes a few calls to the cluster, as that of a journal does.
+	// loadHops is the number of network hops that a load may need. It covers a few calls to the
+	// cluster, as in the load of a journal.
 	loadHops = 3 * late.Commit
 )
 
@@ -36,15 +38,16 @@ type loads struct {
 
 	turns   int   // parts that count towards the limit
 	waiting []int // parts that hold their lock, and wait for a turn
-	fast    int   // loads in a row
+	fast    int   // how many loads in a row took at most fastLoad
 
-	// patience is twice the time after which the last load has failed, and 0 once a function has
-	// outlasted that. Meanwhile the limit also applies to a set that has not finished any load.
+	// patience is twice the duration of the last failed load. It is reset to 0 once a function has
+	// run longer than that. While patience is not 0, the limit also applies to a set that has never
+	// finished a load.
 	patience time.Duration
 }
 
-// nodeLoads is what the workers of a set on one node, and their server, know about loads. It outlasts
-// sessions, and is safe for concurrent use.
+// nodeLoads is the state of loads that a set's workers on one node share with their server. It
+// outlasts sessions, and is safe for concurrent use.
 type nodeLoads struct {
 	mu      sync.Mutex
 	failed  []failedLoad // of different shards, the oldest first
@@ -77,7 +80,8 @@ func (n *nodeLoads) haveFailed() bool {
 	return len(n.failed) == failedLoads && time.Since(n.failed[0].at) < failedLoadsFor
 }
 
-// wait notes that a shard waits for a turn, until forget. It returns false if the shard is needed.
+// wait notes that a shard waits for a turn, until forget is called. It returns false if another load
+// needs the shard; see need.
 func (n *nodeLoads) wait(a address, wake func()) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -99,7 +103,8 @@ func (n *nodeLoads) forget(a address) {
 	delete(n.waiting, a)
 }
 
-// need lets a shard that waits start without a turn. The loads that call it may hold all turns.
+// need lets a waiting shard start without a turn, because another load calls the shard. Otherwise
+// the calling loads could hold all turns and deadlock.
 func (n *nodeLoads) need(a address) {
 	n.mu.Lock()
 	w, waits := n.waiting[a]
@@ -113,7 +118,7 @@ func (n *nodeLoads) need(a address) {
 	}
 }
 
-// slowAfter returns when a load is reported.
+// slowAfter returns the duration after which a load is reported as slow.
 func (s *Set) slowAfter() time.Duration { return cmp.Or(s.loadTimeout, rules.SlowLoad) }
 
 // areSignaled reports whether the functions of the set are known to call Handle or Draining.
@@ -138,7 +143,8 @@ func (l *loads) hasRoom() bool {
 	return !limited || l.turns < defaultLoads+2*l.fast
 }
 
-// awaitTurn reports whether a shard must wait before it loads. If so, startWaiting steps it again.
+// awaitTurn reports whether a shard must wait before it loads. If so, startWaiting steps the part
+// again later.
 func (l *loads) awaitTurn(p *part) bool {
 	if a := (address{l.set.count, p.index}); l.hasRoom() || !l.node.wait(a, p.wake) {
 		l.node.forget(a)

@@ -12,36 +12,38 @@ import (
 )
 
 const (
-	// A successor enters a queue behind the planned owner. If that is missing, it enters anyway when
-	// its shards have not changed for ownerPatience, or maxOwnerPatience after the plan.
+	// A successor enters a queue behind the planned owner. If the owner has not entered, the
+	// successor enters anyway once its parts have not changed for ownerPatience, or maxOwnerPatience
+	// after the plan has arrived.
 	ownerPatience, maxOwnerPatience = time.Second, 10 * time.Second
 
 	// successorPatience is how long a worker that stops waits for a shard to get a successor.
 	successorPatience = 2 * time.Second
 )
 
-// localMember is a worker of this node from joining the group to leaving it, within one session.
-// One goroutine runs it, and never waits for the cluster or for a function: commands run in the
-// background and report to the mailbox. Without changes it writes nothing.
+// localMember is a worker of this node from joining the group to leaving it, within one session. One
+// goroutine runs it, and never waits for the cluster or for a function: commands run in the
+// background and report to the mailbox. The worker writes to the cluster only when something
+// changes.
 type localMember struct {
 	*worker
 	session replica.Session
-	slot    *queue.Slot     // in the group
+	slot    *queue.Slot     // the worker's slot in the group
 	id      uint64          // the slot's token
-	table   table           // of the server
-	ctx     context.Context // ends when run returns, not when the worker is to stop
+	table   table           // the server's table for this count
+	ctx     context.Context // ends when run returns, not when the worker is told to stop
 
-	view          *plan.View // of the group; see setView
-	groupRevision uint64     // at which it was read
+	view          *plan.View // the view of the group; see setView
+	groupRevision uint64     // the revision at which the group was last read
 	now           uint64     // see agreedTime
 
 	parts      map[int]*part // shards that this worker has, waits for, or is planned for
-	owned      int           // parts that have their shard
-	complained time.Time     // last; see complaintPause
+	owned      int           // the number of parts that own their shard
+	complained time.Time     // when the last warning was logged; see complaintPause
 
-	leaving time.Time // since when; zero before
-	hurry   bool      // shards are drained also without a successor
-	stopped bool      // it leaves, and its last function has returned while it had its session
+	leaving time.Time // when the worker began to leave; zero if it has not
+	hurry   bool      // drain shards even if they have no successor
+	stopped bool      // the worker is leaving, and its last function returned before the session ended
 
 	patience  patience
 	moves     moves
@@ -77,8 +79,9 @@ func newLocalMember(w *worker, session replica.Session, slot *queue.Slot) *local
 	}
 }
 
-// run works until the session ends, or until the worker has handed over all its shards. It does
-// that when it is to stop, its slot in the group was revoked, or the lease of its client has ended.
+// run works until the session ends, or until the worker has handed over all its shards. The worker
+// hands its shards over when it is told to stop, when its slot in the group is revoked, or when the
+// lease of its client has ended.
 func (m *localMember) run() {
 	var cancel context.CancelFunc
 	m.ctx, cancel = context.WithCancel(context.WithoutCancel(m.worker.ctx))
@@ -119,8 +122,8 @@ func (m *localMember) run() {
 	}
 }
 
-// work does what is due, and returns when more will be. Shards come before planning, since callers wait
-// for them.
+// work runs the steps that are due, and returns when the next step is due. It handles shards before
+// planning, because callers wait for the shards.
 func (m *localMember) work() (wake time.Time) {
 	m.now = 0
 	m.readGroup()
@@ -139,7 +142,8 @@ func (m *localMember) work() (wake time.Time) {
 	)
 }
 
-// stepParts steps the parts that have changed, and those that have waited for other moves or for an owner.
+// stepParts steps the parts that have changed, and the parts that have waited for other moves or for
+// an owner.
 func (m *localMember) stepParts() (wake time.Time) {
 	for _, index := range m.mailbox.take() {
 		m.step(index)
@@ -167,8 +171,9 @@ func (m *localMember) stepParts() (wake time.Time) {
 	return time.Time{}
 }
 
-// hasSession reports whether this worker can still use its session. After that it gives up no slot:
-// the session of a client outlasts the client, whose program may still be working.
+// hasSession reports whether this worker can still use its session. Once it cannot, the worker must
+// not give up a slot: a client's session outlasts the client, and the client's program may still be
+// working.
 func (m *localMember) hasSession() bool {
 	return m.session.Context.Err() == nil && m.replica.Context().Err() == nil
 }
@@ -198,9 +203,10 @@ func (m *localMember) end() {
 	}
 }
 
-// drop ends the use of a slot when the worker has no session. A worker that had stopped by then has
-// its node give the slot up. Any other worker only forgets the slot. It must, because a node that is
-// cut off or removed never sees the slot leave its queue, and Leave would wait for it.
+// drop ends the use of a slot when the worker has no session. If the worker had stopped before it
+// lost the session, its node gives the slot up. Otherwise the worker only forgets the slot. It
+// cannot call Leave, which would block: a node that is cut off or removed never sees the slot leave
+// its queue.
 func (m *localMember) drop(slot *queue.Slot) {
 	if m.stopped {
 		slot.Abandon()
@@ -209,7 +215,7 @@ func (m *localMember) drop(slot *queue.Slot) {
 	}
 }
 
-// agreedTime returns the cluster's time. It asks once in each round of work.
+// agreedTime returns the cluster's time. It reads the clock once for each round of work.
 func (m *localMember) agreedTime() uint64 {
 	if m.now == 0 {
 		m.now = m.set.manager.agreedTime()
@@ -219,7 +225,7 @@ func (m *localMember) agreedTime() uint64 {
 
 func (m *localMember) isLeaving() bool { return !m.leaving.IsZero() }
 
-// checkLeaving begins to leave when the worker is to stop, and ends the wait for successors.
+// checkLeaving begins to leave when the worker is told to stop, and ends the wait for successors.
 func (m *localMember) checkLeaving() (wake time.Time) {
 	if !m.isLeaving() && (m.worker.ctx.Err() != nil || m.slot.Context().Err() != nil) {
 		m.leaving = time.Now()
@@ -238,7 +244,7 @@ func (m *localMember) checkLeaving() (wake time.Time) {
 	return time.Time{}
 }
 
-// markParts has the next round step all parts, after a change that concerns them all.
+// markParts makes the next round step every part. Call it after a change that affects all parts.
 func (m *localMember) markParts() {
 	for index := range m.parts {
 		m.mailbox.mark(index)
@@ -248,7 +254,7 @@ func (m *localMember) markParts() {
 // command is a call to the cluster that runs in the background.
 type command struct {
 	done chan struct{} // closed when the next fields are set
-	slot *queue.Slot   // of entering
+	slot *queue.Slot   // the new slot, if the command enters a queue
 	err  error
 }
 

@@ -24,7 +24,7 @@ func (v *moves) begin(p *part, limit time.Duration) {
 	v.active++
 }
 
-// check ends a move when the next owner has started, or when that takes too long.
+// check ends a move when the next owner has started, or when the move takes too long.
 func (v *moves) check(p *part, lock lockView) {
 	arrived := p.shard == nil && (lock.owner != 0 || lock.holderStarted)
 	if arrived || passed(p.moveEnd) {
@@ -40,7 +40,7 @@ func (v *moves) end(p *part) {
 	}
 }
 
-// postpone adds a part to the deferred ones, unless it is there.
+// postpone adds a part to v.deferred, unless it is already there.
 func (v *moves) postpone(p *part) {
 	if !p.deferred {
 		p.deferred, v.deferred = true, append(v.deferred, p.index)

@@ -47,13 +47,14 @@ func DrainTimeout(d time.Duration) Option {
 
 // LoadTimeout limits how long a shard loads, up to 24 hours: the time until its function calls
 // [Shard.Handle] or [Shard.Draining]. A shard that takes longer is reported, and no longer holds up
-// other moves. If another worker is likely to do better, the shard's context ends with
+// other moves. If another worker is likely to load it faster, the shard's context ends with
 // [ErrLoadTimeout], and it moves there.
 //
 // By default a load is reported after 20 seconds. It is canceled after ten minutes at the earliest,
 // and only if a running worker has loaded the same shard ten times as fast.
 //
-// While a program keeps all processors of a node busy, loads get 30 scheduling delays more.
+// While a program keeps all processors of a node busy, a load gets extra time: 30 times the node's
+// scheduling delay.
 func LoadTimeout(d time.Duration) Option {
 	return func(s *Set) {
 		s.loadTimeout = d
@@ -63,14 +64,15 @@ func LoadTimeout(d time.Duration) Option {
 	}
 }
 
-// MaxLoads limits how many shards this worker loads at a time, to protect what they load from. The
-// others wait, and so do their calls. The function must call [Shard.Handle] or [Shard.Draining].
-// A shard starts beyond the limit if a function calls it while it loads, with the context it was given.
+// MaxLoads limits how many shards this worker loads at a time, to protect the system that they load
+// from, such as a database. The other shards wait, and so do their calls. The function must call
+// [Shard.Handle] or [Shard.Draining]. A shard starts beyond the limit if a loading shard calls it
+// and passes its own context to that call.
 //
-// By default there is no limit until three shards have failed to load on this node within ten minutes.
-// Then it is 16, and two more for each load in a row that has taken at most 250 ms. Loads that are
-// reported as slow do not count towards it. Functions that call neither method are limited only while
-// they fail.
+// By default there is no limit until three shards have failed to load on this node within ten
+// minutes. The limit is then 16, plus two for each load in a row that has taken at most 250 ms.
+// Loads that are reported as slow do not count towards this default limit. Functions that call
+// neither method are limited only while they fail.
 func MaxLoads(n int) Option {
 	return func(s *Set) {
 		s.maxLoads = n
@@ -80,8 +82,8 @@ func MaxLoads(n int) Option {
 	}
 }
 
-// MaxShards limits how many shards this worker has at a time, also when others fail. The other
-// workers divide the rest. Shards for which no worker has room stay without an owner, and are
+// MaxShards limits how many shards this worker has at a time, even when other workers fail. The
+// other workers divide the rest. Shards for which no worker has room stay without an owner, and are
 // reported. By default there is no limit.
 func MaxShards(n int) Option {
 	return func(s *Set) {
@@ -92,11 +94,11 @@ func MaxShards(n int) Option {
 	}
 }
 
-// MinWorkers keeps a set from starting until it has n workers, so that the first one does not get
-// all shards. A set that runs continues with fewer. After a crash of all workers it waits only for as
-// many as it had, and workers that have only lost their sessions wait five seconds at most. If the
-// workers differ, the highest number counts. Workers on drained nodes count, so that a drain cannot
-// keep the set down. The default is 1.
+// MinWorkers keeps a set from starting until it has n workers, so that the first worker does not get
+// all shards. A set that runs continues with fewer workers. After a crash of all workers, the set
+// waits only for as many workers as it had, and workers that have only lost their sessions wait five
+// seconds at most. If the workers pass different values of n, the highest applies. Workers on
+// drained nodes count, so that a drain cannot keep the set down. The default is 1.
 func MinWorkers(n int) Option {
 	return func(s *Set) {
 		s.minWorkers = n

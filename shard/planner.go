@@ -7,17 +7,17 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// zoneCheckInterval is how often the planner looks whether the zones of the workers have changed.
+// zoneCheckInterval is how often the planner checks whether the zones of the workers have changed.
 const zoneCheckInterval = 2 * time.Second
 
-// planner is the state of a localMember that it needs once it is the oldest worker. Package plan
-// decides; this file collects the facts.
+// planner is the state that a localMember needs once it is the oldest worker. Package plan makes the
+// decisions, and this file collects the facts for them.
 type planner struct {
 	plan.Planner
 	zonesDue time.Time // see watchZones
 
 	refusal    string    // why the cluster has refused the plan
-	refusalEnd time.Time // it makes no plan before
+	refusalEnd time.Time // no plan is made before this time
 }
 
 // nextPlan returns the plan that this worker's slot should have now, nil for none.
@@ -47,7 +47,7 @@ func (m *localMember) nextPlan() (p *record.Plan, wake time.Time) {
 
 	content, err := m.set.read()
 	if err != nil {
-		return m.view.Plan(), decision.Wake // the session ends, too
+		return m.view.Plan(), decision.Wake // the node has no state, so the session is about to end
 	}
 
 	input := plan.Input{
@@ -77,7 +77,8 @@ func (m *localMember) watchZones() (wake time.Time) {
 	return p.zonesDue
 }
 
-// zonesOf returns the zones of workers by node, "" for one that has none or is not known yet.
+// zonesOf returns the zones of workers by node, "" for a node that has no zone or whose zone is not
+// known yet.
 func (m *Manager) zonesOf(workers []record.Member) map[string]string {
 	if m.zone == nil {
 		return nil

@@ -12,20 +12,20 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// retryTTL is how long the key of a retry waits for a planner.
+// retryTTL is how long a retry key lasts, so that a planner can see it.
 const retryTTL = time.Minute
 
 // retryKey returns the key that asks the planner to try a shard now. The value is empty.
 func (s *Set) retryKey(index int) string { return fmt.Sprintf("kith/retries/%s/%d", s.name, index) }
 
-// Retry ends the pause of these shards in quarantine, or of all if you name none. They are tried one
-// after the other, beginning within a few seconds. When one runs, all that have killed no worker are
-// tried together. Retry returns the shards that are in quarantine, sorted, and ignores the others.
-// Any node can call it.
+// Retry ends the pause of the given quarantined shards, or of all quarantined shards if you name
+// none. The shards are tried one after the other, beginning within a few seconds. Once one shard
+// runs, all shards that have killed no worker are tried together. Retry returns the shards that are
+// in quarantine, sorted, and ignores the others. Any node can call it.
 //
-// Retry blocks until the cluster has recorded that, or until ctx or the node ends. It does not wait
-// for the trials, which [Set.Status] shows. Errors are [ErrInvalid] for an index that the set does
-// not have, and the errors of Status and of writing a key.
+// Retry blocks until the cluster has recorded the request, or until ctx or the node ends. It does
+// not wait for the trials, which [Set.Status] shows. Errors are [ErrInvalid] for an index that the
+// set does not have, and the errors of Status and of writing a key.
 func (s *Set) Retry(ctx context.Context, indexes ...int) (retried []int, err error) {
 	const op = "retry shards"
 	if s.invalid != nil {
@@ -61,10 +61,11 @@ func (s *Set) Retry(ctx context.Context, indexes ...int) (retried []int, err err
 	return retried, nil
 }
 
-// pause is the pause of a shard in quarantine, by this node's clock. The agreed time lacks an outage
-// in which the voters have restarted (S17), and would lengthen the pause by that much.
+// pause is the pause of a shard in quarantine, by this node's clock. The agreed time does not
+// advance during an outage in which the voters restart (S17), so using it would lengthen the pause
+// by the outage.
 type pause struct {
-	revision uint64 // at which it has begun
+	revision uint64 // the revision at which the pause began
 	end      time.Time
 }
 
@@ -84,8 +85,9 @@ func (w *worker) notePauses(p *record.Plan) {
 	}
 }
 
-// readRetries returns the revisions of the calls of Retry for the shards in a plan's ledger, by index. p may
-// be nil. A pause that is over by this node's clock counts as a call just after its beginning.
+// readRetries returns, for each shard in the ledger of p, the revision of the last call of Retry. p
+// may be nil. If a shard's pause is over by this node's clock, readRetries acts as if Retry had been
+// called just after the pause began.
 func (w *worker) readRetries(p *record.Plan) map[int]uint64 {
 	if p == nil || p.Ledger.Troubles == nil {
 		return nil

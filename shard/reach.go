@@ -15,14 +15,16 @@ import (
 )
 
 // Workers check each other's message ports, so that an owner that cannot be called loses its shards.
-// Each checks its neighbors in the order of names, and all check a node that one of them has
-// reported. A check sends nothing while there is a connection, which has heartbeats of its own.
+// Each worker checks its neighbors in the order of node names. Once a worker reports a node, all
+// workers check that node. A check sends nothing while there is a connection, which has heartbeats
+// of its own.
 
 const (
 	probeInterval, probeTimeout = 2 * time.Second, 2 * time.Second
 
-	// reportsSettle is how long the reports must agree before shards move. The reports of two nodes
-	// that have lost each other arrive one after the other, and the first must not decide.
+	// reportsSettle is how long the reports must agree before shards move. If two nodes lose their
+	// connection, each reports the other. The reports arrive one after the other, and the first
+	// report alone must not move shards.
 	reportsSettle = probeInterval + probeTimeout
 
 	maxWitnesses = 3
@@ -32,9 +34,9 @@ const (
 type prober struct {
 	rules.Probes
 
-	probing *command        // nil if there is none
-	results map[string]bool // of probing: whether each node was reached
-	targets []string        // of probing; the other results are those of witnesses
+	probing *command        // the round of checks in progress, or nil
+	results map[string]bool // the results of that round: whether each node was reached
+	targets []string        // the targets of that round; any other node in results is a witness
 	next    time.Time
 }
 
@@ -94,7 +96,7 @@ func (m *Manager) reach(ctx context.Context, nodes []string, results map[string]
 			defer cancel()
 
 			err := m.messages.Peer(node).Await(ctx)
-			reached[i] = err == nil || errors.Is(err, outcome.ErrNoMessages) // this node cannot know
+			reached[i] = err == nil || errors.Is(err, outcome.ErrNoMessages) // a node without messages cannot check, so it reports no failure
 		})
 	}
 	checks.Wait()
@@ -105,9 +107,10 @@ func (m *Manager) reach(ctx context.Context, nodes []string, results map[string]
 	return slices.Contains(reached, true)
 }
 
-// witnesses returns a few members of the cluster other than this node and the targets.
+// witnesses returns a few members of the cluster other than this node and the targets. If no target
+// answers, checking these members shows whether this node itself is cut off.
 func (m *Manager) witnesses(targets []string) (nodes []string) {
-	_ = m.replica.View(func(machine *state.Machine) { // without a state there are none
+	_ = m.replica.View(func(machine *state.Machine) { // a node without a state has no witnesses
 		for _, other := range machine.Cluster().GetMembers() {
 			if len(nodes) < maxWitnesses && other.Name != m.queues.Name() && !slices.Contains(targets, other.Name) {
 				nodes = append(nodes, other.Name)

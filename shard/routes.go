@@ -11,22 +11,23 @@ import (
 )
 
 // routes caches the owners of a set for calls, so that a call takes no lock and allocates nothing to
-// find its owner. A change of any lock invalidates all of them. Its subscription also makes a node
-// without a vote learn of new owners at once, not with the next batch. It lasts until the set has no
-// workers.
+// find its owner. A change of any of the set's locks invalidates all cached routes. The cache
+// subscribes to the locks, which also makes a node without a vote learn of new owners at once, not
+// with the next batch. The cache lasts until the set has no workers.
 type routes struct {
 	changed <-chan uint64
 	epoch   atomic.Uint64 // counts the changes that were taken from changed
 	owners  []atomic.Pointer[route]
 
-	forgotten   atomic.Bool // the manager no longer has these routes, and they learn of no change
+	forgotten   atomic.Bool // the manager has dropped these routes, so they are no longer updated
 	unsubscribe []func()    // guarded by Manager.mu
 
 	mu     sync.Mutex       // guards shared
-	shared map[route]*route // of one epoch
+	shared map[route]*route // the distinct routes of the current epoch
 }
 
-// route is shared by the shards of a node, so that it stays in the processor's cache.
+// route names the owner of a shard. All shards of one owner share a route, so that it stays in the
+// processor's cache.
 type route struct {
 	epoch uint64
 	node  string
@@ -69,7 +70,7 @@ func (s *Set) currentRoutes() *routes {
 
 // forgetRoutes drops the routes of a set if it has no workers. Some programs use a set for each job.
 func (m *Manager) forgetRoutes(key routesKey, group string) {
-	exists := true // a node without a state is notified when it has one again
+	exists := true // without a state, keep the routes; this is called again when the state returns
 	_ = m.replica.View(func(machine *state.Machine) { exists = head(machine, statepb.QueueName_GROUP, group) != nil })
 	if exists {
 		return

@@ -12,11 +12,11 @@ import (
 	"github.com/kith-go/kith/shard/internal/record"
 )
 
-// The workers remember the plan, and with it the ledger, for as long as one of them lives. When a
-// shard may kill them all, the planner first saves each plan in a key.
+// The workers remember the plan, and with it the ledger, for as long as one worker lives. If a shard
+// may kill all workers, the planner first saves each plan in a key.
 
 const (
-	// savedPrefix and the name of a set are the key. The last worker that leaves deletes it.
+	// The key is savedPrefix plus the name of the set. The last worker that leaves deletes the key.
 	savedPrefix = "kith/plans/"
 	savedTTL    = 24 * time.Hour
 )
@@ -44,7 +44,7 @@ func (w *worker) readSaved() (p *record.Plan, exists bool) {
 // the key, so errors are only logged.
 func (w *worker) save(ctx context.Context, p *record.Plan) {
 	keys, key := kv.NewStore(w.set.manager.replica), savedPrefix+w.set.name
-	ctx = fair.WithClient(ctx, key) // it does not wait behind the program's keys
+	ctx = fair.WithClient(ctx, key) // so that this write does not queue behind the program's writes
 
 	var err error
 	switch saved, exists := w.readSaved(); {

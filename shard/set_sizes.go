@@ -12,16 +12,16 @@ import (
 // setSizes caches setBytes for the sets of the cluster, so that the start of a set decodes only the
 // records that have changed. The zero value is ready. It is safe for concurrent use.
 type setSizes struct {
-	mu      sync.Mutex // taken within View
+	mu      sync.Mutex // locked inside the replica's View
 	byGroup map[string]setSize
 }
 
 type setSize struct {
-	revision uint64 // of the group
+	revision uint64 // the revision of the set's group
 	bytes    int64
 }
 
-// total returns what all sets take of the quota when each shard has an owner and a successor.
+// total returns how much of the quota all sets use when each shard has an owner and a successor.
 func (s *setSizes) total(m *state.Machine) (bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,7 +42,7 @@ func (s *setSizes) total(m *state.Machine) (bytes int64) {
 		sets++
 	}
 
-	if len(s.byGroup) > 2*sets { // most of them have ended
+	if len(s.byGroup) > 2*sets { // most cached sets no longer exist
 		s.byGroup = nil
 	}
 	return bytes

@@ -22,7 +22,7 @@ type Shard struct {
 	running int             // the number of running calls
 	closed  bool            // new calls are refused
 	horizon origin.Stamp    // see package origin
-	ctx     context.Context // a child of the slot's
+	ctx     context.Context // a child of the slot's context
 
 	index int
 	lock  string
@@ -42,7 +42,7 @@ type Shard struct {
 	onTrial        atomic.Bool // calls wait, because the function is likely to fail at once
 	draining       chan struct{}
 	signalDraining func()
-	closing        chan struct{} // closed when calls are refused; nil unless it serves HTTP; guarded by mu
+	closing        chan struct{} // closed when calls are refused; nil unless the shard serves HTTP; guarded by mu
 	idle           chan struct{} // closed when calls are refused and none is running
 
 	// done is closed when the function has returned and the shard is idle.
@@ -91,7 +91,7 @@ func (s *Shard) Fence() (kind, name string, token, first uint64) {
 // new calls are refused, and running ones have returned. The shard stays owned until the function
 // has returned or its context has ended, so a last write under kv.IfHeld works.
 //
-// The channel is also closed when the shard is lost. Then the context has ended before, and
+// The channel is also closed when the shard is lost. In that case the context has already ended, and
 // handlers may still be running.
 func (s *Shard) Draining() <-chan struct{} {
 	s.signal()
@@ -136,8 +136,8 @@ func (s *Shard) setStarted() {
 	}
 }
 
-// beginCall returns the handler for a call, after which the caller must call endCall, or the reason
-// why the shard refuses it.
+// beginCall returns the handler for a call, or the reason why the shard refuses the call. If it
+// returns a handler, the caller must call endCall.
 func (s *Shard) beginCall(stamp origin.Stamp) (transport.Handler, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +156,7 @@ func (s *Shard) beginCall(stamp origin.Stamp) (transport.Handler, error) {
 	return s.handler, nil
 }
 
-// newStamp returns the stamp for a call by a handler whose own request has none.
+// newStamp returns the stamp for an outgoing call of a handler whose incoming request has no stamp.
 func (s *Shard) newStamp() origin.Stamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,35 +18,37 @@ import (
 
 // Status describes a set at one moment. The caller owns it.
 type Status struct {
-	Name     string // of the set
-	Count    int    // of its shards
-	Revision uint64 // the cluster's
-	// PlanAge is the time since the last plan or, without one, since the newest worker joined.
+	Name     string // the name of the set
+	Count    int    // the number of shards
+	Revision uint64 // the cluster's revision
+	// PlanAge is the time since the last plan or, if there is no plan, since the newest worker
+	// joined.
 	PlanAge time.Duration
-	Workers []Worker // in the order in which they joined; the first one plans
+	Workers []Worker // in the order in which they joined; the first worker is the planner
 	Shards  []Info   // by index
 	// Blocked says why shards get no owner and what to do about it, such as that no worker has room.
-	// It is "" if nothing keeps them from the workers.
+	// It is "" if nothing prevents their assignment.
 	Blocked string
 }
 
 // Worker describes one call of [Set.Run].
 type Worker struct {
-	Node   string // that it runs on
-	Client string // the ID of the client that the node runs it for, "" for the node itself
-	Token  uint64 // in the group of workers; it identifies the worker
+	Node   string // the node that the worker runs on
+	Client string // the ID of the client that the node runs the worker for, "" for the node itself
+	Token  uint64 // the worker's token in the group, which identifies the worker
 	Weight int    // see [Weight]
-	// Owned is the number of shards that it has, and Planned the number that the plan gives it.
+	// Owned is the number of shards that the worker has, and Planned the number that the plan gives
+	// it.
 	Owned, Planned int
-	Leaving        bool          // it drains its shards and gets no others
-	Age            time.Duration // since it joined
+	Leaving        bool          // the worker is draining its shards, and gets no new ones
+	Age            time.Duration // the time since the worker joined
 
 	MaxShards   int  // see [MaxShards]; 0 for no limit
-	Failing     bool // its shards keep failing, so it gets no others
+	Failing     bool // the worker's shards keep failing, so it gets no new ones
 	Unreachable bool // the other workers cannot call its node, so it hands its shards over
 	Drained     bool // its node is drained; see kith's Node.DrainShards
-	// Error is the last error of its function. It is "" unless the worker is failing, or a shard has
-	// failed there recently.
+	// Error is the last error of the worker's function. It is "" unless the worker is failing, or a
+	// shard has failed there recently.
 	Error string
 }
 
@@ -63,26 +65,27 @@ type Info struct {
 	Moving    bool   // the shard has an owner, and the plan names another worker
 	// Draining is how long the owner has been draining the shard. It is 0 in the first second.
 	Draining time.Duration
-	// Loading is how long the owner has been loading the shard. It is 0 until that is slow; see
-	// [LoadTimeout].
+	// Loading is how long the owner has been loading the shard. It is 0 until the load counts as
+	// slow; see [LoadTimeout].
 	Loading time.Duration
 	// Failed is the number of workers on which the shard has failed recently.
 	Failed int
 
-	// Suspect means that its owners keep dying, so it is tried apart from the other suspects. It may
-	// wait for its turn without an owner.
+	// Suspect means that the shard's owners keep dying, so the shard runs apart from the other
+	// suspects. It may have no owner while it waits for its turn.
 	Suspect bool
-	// Quarantine says why the shard is in quarantine, "" if it is not. It has an owner only during a
-	// trial; see [Set.Retry].
+	// Quarantine says why the shard is in quarantine, "" if it is not. A quarantined shard has an
+	// owner only during a trial; see [Set.Retry].
 	Quarantine string
-	// NextTrial is the time until a shard in quarantine is tried again, 0 if that is due or under way.
+	// NextTrial is the time until a shard in quarantine is tried again, 0 if the trial is due or
+	// under way.
 	NextTrial time.Duration
 }
 
 // Status describes the set. It does not block: it reads this node's copy of the state, which can be
 // old on a node that is cut off.
 //
-// Errors: [ErrNoWorkers], [ErrCount], [ErrInvalid], and why the node has no state.
+// Errors: [ErrNoWorkers], [ErrCount], [ErrInvalid], and the reason why the node has no state.
 func (s *Set) Status() (Status, error) {
 	const op = "describe shards"
 	if s.invalid != nil {
@@ -173,7 +176,7 @@ func (s *Set) describe(c record.Content) Status {
 	var records []record.Worker
 	for _, slot := range c.Workers {
 		r := record.DecodeWorker(slot)
-		if r.Count != s.count { // it is about to fail
+		if r.Count != s.count { // this worker is about to fail with ErrCount
 			continue
 		}
 
@@ -201,7 +204,7 @@ func (s *Set) describe(c record.Content) Status {
 	return status
 }
 
-// addReports adds what follows from the records of all workers together.
+// addReports fills in the fields that depend on the records of several workers.
 func (s *Status) addReports(records []record.Worker, usage state.Usage) {
 	unreachable := rules.UnreachableNodes(records)
 	for w, r := range records {
@@ -226,8 +229,8 @@ func (m *Manager) Sets() ([]Status, error) {
 	return m.describeSets(func(*state.Machine, state.Queue) bool { return true })
 }
 
-// TroubledSets is Sets for the sets that may have a problem. It costs little while there are none.
-// Applications call Node.Status.
+// TroubledSets is Sets for the sets that may have a problem. It costs little while no set has a
+// problem. Applications call Node.Status.
 func (m *Manager) TroubledSets() ([]Status, error) { return m.describeSets(isTroubled) }
 
 // isTroubled reports whether the status of a group's set may show a problem. It decodes no lock.
@@ -241,7 +244,7 @@ func isTroubled(m *state.Machine, group state.Queue) bool {
 		if holder := lock.Slots[0]; drained[queue.Name(holder.Member)] || bytes.Contains(holder.Data, []byte(`"draining":`)) {
 			return true
 		}
-		if !strings.Contains(lock.Name[len(prefix):], "/") { // or it belongs to another set
+		if !strings.Contains(lock.Name[len(prefix):], "/") { // otherwise the lock belongs to another set
 			owned++
 		}
 	}
@@ -269,8 +272,8 @@ func (m *Manager) describeSets(match func(m *state.Machine, group state.Queue) b
 		switch {
 		case err == nil:
 			all = append(all, status)
-		case errors.Is(err, ErrNoWorkers), errors.Is(err, ErrCount): // it has changed meanwhile
-		case errors.Is(err, ErrInvalid): // the group is not that of a set
+		case errors.Is(err, ErrNoWorkers), errors.Is(err, ErrCount): // the set has changed meanwhile
+		case errors.Is(err, ErrInvalid): // the group does not belong to a set
 		default:
 			return nil, err
 		}
@@ -278,11 +281,11 @@ func (m *Manager) describeSets(match func(m *state.Machine, group state.Queue) b
 	return all, nil
 }
 
-// Stats counts what the workers of a set have done on one node. The counters end about a minute
-// after its last worker of the set.
+// Stats counts what the workers of a set have done on one node. The node discards the counters about
+// a minute after its last worker of the set has ended.
 type Stats struct {
-	Name  string // of the set
-	Count int    // of its shards
+	Name  string // the name of the set
+	Count int    // the number of shards
 	// Owned is the number of shards that the node has now, and Draining how many of them drain.
 	Owned, Draining int
 	Acquired        uint64 // shards for which the function was started

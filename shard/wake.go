@@ -6,14 +6,14 @@ import (
 	"github.com/kith-go/kith/shard/internal/plan"
 )
 
-// Each step of a localMember that waits for a time returns it as wake, and otherwise the zero time.
-// localMember.run sets one timer, for the earliest.
+// The steps of a localMember return wake, the time at which they must run again, or the zero time if
+// they wait for nothing. localMember.run sets one timer, for the earliest of these times.
 
-// passed reports whether it is t or later.
+// passed reports whether the current time is t or later.
 func passed(t time.Time) bool { return !time.Now().Before(t) }
 
-// extend is plan.Extend for a time-out that allows for late nodes on so many hops. Unless the
-// time-out is over, the caller must ask again at next.
+// extend calls plan.Extend with the allowance for busy nodes on the given number of hops. If over is
+// false, the caller must call extend again at the time next.
 func (m *Manager) extend(end time.Time, hops int) (next time.Time, over bool) {
 	now := time.Now()
 	if now.Before(end) { // saves asking the meter

@@ -8,7 +8,7 @@ type Bitmap []byte
 // Has reports whether the set contains an index.
 func (b Bitmap) Has(index int) bool { return index/8 < len(b) && b[index/8]&(1<<(index%8)) != 0 }
 
-// With adds an index. It may modify b.
+// With returns b with index added. It may modify b.
 func (b Bitmap) With(index int) Bitmap {
 	if missing := index/8 + 1 - len(b); missing > 0 {
 		b = append(b, make(Bitmap, missing)...)

@@ -8,7 +8,8 @@
 //	the first slot in a shard's lock    an Owner, once the shard has loaded or is slow
 //
 // Only the owner of a slot writes it. A worker's ID is the token of its slot in the group, so it
-// changes with each session. Its Run is its first ID, and stays.
+// changes with each session. The field Run holds the worker's first ID, which identifies the worker
+// across sessions.
 //
 // The records are JSON. Nodes of several releases read them: add fields, never rename them. The
 // decoders ignore unknown fields, and return the zero value for an invalid record.

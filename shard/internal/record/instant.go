@@ -2,7 +2,7 @@ package record
 
 import "time"
 
-// Instant is an agreed time in milliseconds.
+// Instant is a point on the cluster's clock (the agreed time), in milliseconds.
 type Instant uint64
 
 // Add returns the instant d after t.

@@ -8,11 +8,12 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// Owner is the data of a slot in a shard's lock, once its owner has started or is late.
+// Owner is the data of a slot in a shard's lock. The owner writes it once the shard has started, or
+// is slow to load.
 type Owner struct {
 	Since    Instant `json:"since"`
-	Draining uint64  `json:"draining,omitempty"` // since this agreed time
-	Loading  bool    `json:"loading,omitempty"`  // it has not loaded in time
+	Draining uint64  `json:"draining,omitempty"` // the agreed time at which the drain began
+	Loading  bool    `json:"loading,omitempty"`  // the shard has not loaded in time
 }
 
 // DecodeOwner returns the record of a slot in a lock, or the zero record if it has none.

@@ -11,18 +11,20 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// Plan is the second line of the group's first slot. It is never modified.
+// Plan assigns an owner and a successor to each shard. It is stored as the second line of the
+// group's first slot, and is never modified.
 type Plan struct {
-	Revision uint64       `json:"revision"` // of the state that it was made for; identifies the plan
+	Revision uint64       `json:"revision"` // the revision that the plan is based on; identifies the plan
 	Time     uint64       `json:"time"`     // agreed time
 	Workers  []PlanWorker `json:"workers"`  // by ID
 
 	// Owners and Successors have an index into Workers for each shard. A successor can be None. An
-	// owner cannot: shards without one have a last worker with the ID 0.
+	// owner is never None: a shard without an owner points to a placeholder at the end of Workers,
+	// whose ID is 0.
 	Owners     []int `json:"owners"`
 	Successors []int `json:"successors"`
 
-	// Moves and Cause describe the difference from the plan before, for the timeline.
+	// Moves and Cause describe the difference from the previous plan, for the timeline.
 	Moves int    `json:"moves"`
 	Cause string `json:"cause"`
 
@@ -39,14 +41,14 @@ type PlanWorker struct {
 	Trial    int      `json:"trial,omitempty"` // the number of its trial, 0 for none
 	Tries    int      `json:"tries,omitempty"` // the shard of that trial
 
-	Run       uint64  `json:"run,omitempty"`       // as in its record
-	Suspected Instant `json:"suspected,omitempty"` // when it last got a suspect
+	Run       uint64  `json:"run,omitempty"`       // see Worker.Run
+	Suspected Instant `json:"suspected,omitempty"` // when the worker last got a suspect shard
 }
 
-// FirstID returns what identifies the worker across its sessions.
+// FirstID returns the ID that identifies the worker across its sessions.
 func (w PlanWorker) FirstID() uint64 { return cmp.Or(w.Run, w.ID) }
 
-// None is the index of no worker.
+// None is the worker index that means "no worker".
 const None = -1
 
 // Standing says how the planner treats a worker. The texts are part of the plan.
@@ -55,7 +57,7 @@ type Standing string
 // The standings.
 const (
 	Good        Standing = ""            // gets its share
-	Failing     Standing = "failing"     // keeps what it runs, and gets one shard in each trial
+	Failing     Standing = "failing"     // keeps its running shards, and gets one shard in each trial
 	Untried     Standing = "untried"     // keeps the first shard that it loads, and gets no other
 	Unreachable Standing = "unreachable" // hands its shards over
 	Drained     Standing = "drained"     // hands its shards over, and gets none in any case
@@ -130,7 +132,7 @@ func (p *Plan) Shares() map[uint64]int {
 	return counts
 }
 
-// ID returns what identifies the plan, 0 if p is nil.
+// ID returns the plan's revision, which identifies the plan, or 0 if p is nil.
 func (p *Plan) ID() uint64 {
 	if p == nil {
 		return 0
@@ -148,15 +150,18 @@ func (p *Plan) Worker(id uint64) PlanWorker {
 	return PlanWorker{}
 }
 
-// IsLike reports whether other, which may be nil, asks the same of the same workers.
+// IsLike reports whether other has the same workers, assignments and ledger as p. other may be nil.
 func (p *Plan) IsLike(other *Plan) bool {
 	return other != nil && slices.Equal(p.Workers, other.Workers) &&
 		slices.Equal(p.Owners, other.Owners) && slices.Equal(p.Successors, other.Successors) &&
 		slices.Equal(p.Apart, other.Apart) && reflect.DeepEqual(p.Ledger, other.Ledger)
 }
 
-// MustOutlive reports whether a plan must outlive its workers: deaths repeat, there is no node
-// beside an owner and its successor, or the set could not start again with so few workers.
+// MustOutlive reports whether the plan must be saved in a key, so that it survives the loss of all
+// its workers. That is so if deaths repeat, if shards are suspected or in quarantine, or if the set
+// has fewer than minWorkers workers. It is also so if the set has only two nodes, or one node with
+// several shards, because one shard could kill its owner and its successor and leave no worker to
+// remember the deaths.
 func (p *Plan) MustOutlive(minWorkers int) bool {
 	nodes := make(map[string]bool)
 	for _, w := range p.Workers {
@@ -167,12 +172,13 @@ func (p *Plan) MustOutlive(minWorkers int) bool {
 	}
 	delete(nodes, "")
 
-	unwitnessed := len(nodes) == 2 || len(nodes) == 1 && len(p.Owners) > 1 // or there is nothing else to protect
+	unwitnessed := len(nodes) == 2 || len(nodes) == 1 && len(p.Owners) > 1 // a single shard on a single node cannot harm other shards
 	return len(p.Ledger.OpenDeaths()) > 1 || p.Apart != nil || unwitnessed || len(p.WorkerIDs()) < minWorkers
 }
 
-// OnlyErrorsSince reports whether p can differ from an earlier plan, which may be nil, only because
-// functions return errors. Such plans are frequent, and would fill the history of keys.
+// OnlyErrorsSince reports whether errors of the shards' functions are the only possible reason why p
+// differs from an earlier plan, which may be nil. Such plans are frequent, so saving them all would
+// fill the cluster's history of changes.
 func (p *Plan) OnlyErrorsSince(earlier *Plan) bool {
 	plain := func(p *Plan) bool { return p != nil && p.Ledger.OpenDeaths() == nil && p.Apart == nil }
 	return p.Ledger.Troubles != nil && plain(p) && plain(earlier) && maps.Equal(p.WorkerIDs(), earlier.WorkerIDs())
