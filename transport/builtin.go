@@ -12,8 +12,9 @@ const (
 	// SubjectInfo replies with an Info as JSON.
 	SubjectInfo = "kith.info"
 
-	// SubjectTimeline replies with the events of kith.Node.Timeline as JSON. The body is the time after which they have
-	// happened, as RFC 3339 has it, or empty. Package kith handles it, and the next one.
+	// SubjectTimeline replies with the events of kith.Node.Timeline as JSON. The body of the request
+	// is empty, or a time in RFC 3339 format that selects only later events. Package kith handles
+	// SubjectTimeline and SubjectCheckup.
 	SubjectTimeline = "kith.timeline"
 	// SubjectCheckup replies with a kith.Checkup as JSON, without the names in Load.Usage.
 	SubjectCheckup = "kith.checkup"

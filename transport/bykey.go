@@ -10,8 +10,8 @@ import (
 // get it. Middleware must not change or remove it.
 const ShardKey = "shard-key"
 
-// Shards describes a handler whose requests are addressed to shards. Only package shard has one:
-// applications call Shard.Handle.
+// Shards describes a handler whose requests are addressed to shards. Only package shard creates such
+// a handler; applications call Shard.Handle.
 type Shards struct {
 	// Count is the number of shards, at least 1.
 	Count int
@@ -26,12 +26,12 @@ type Shards struct {
 // KeyHandler is a [Handler] for a call by key.
 type KeyHandler func(ctx context.Context, key string, request Message) (Message, error)
 
-// ForShards marks a handler as serving a set of shards. One shard then cannot take all of
+// ForShards marks a handler as serving a set of shards. One shard then cannot use up the handler's
 // [Concurrency] or [Queue]. Applications call Shard.Handle.
 func ForShards(s Shards) HandleOption { return func(o *handleOptions) { o.shards = &s } }
 
 // admit returns the handler that admits requests, and passes them to h. The header ShardKey costs
-// two allocations, so it is added only with showKey.
+// two allocations, so it is added only if showKey is set.
 func (s *Shards) admit(h Handler, showKey bool) Handler {
 	next := func(ctx context.Context, key string, request Message) (Message, error) {
 		if showKey {
@@ -50,7 +50,8 @@ func withKey(h Header, key string) Header {
 	return out
 }
 
-// withoutKey returns h without the header ShardKey, nil if it has no other. It does not change h.
+// withoutKey returns h without the header ShardKey, or nil if h has no other header. It does not
+// change h.
 func withoutKey(h Header) Header {
 	if _, ok := h[ShardKey]; !ok {
 		return h
@@ -72,20 +73,21 @@ func hideKey(h Handler) Handler {
 	}
 }
 
-// KeyCall is a call by key. Only package shard makes one: applications call Set.Call.
+// KeyCall is a call by key. Only package shard makes such calls; applications call Set.Call.
 type KeyCall struct {
 	// Owner is the node that is expected to run the call, "" if there is none yet.
 	Owner string
 	// Subject is the set's subject.
 	Subject string
-	// Key and Body are the caller's.
+	// Key and Body are the key and the body that the caller has passed.
 	Key  string
 	Body []byte
 }
 
-// CallByKey passes a call through the caller middleware, once, and then to send. That makes as many
-// attempts as it needs with [Messenger.Attempt]. If it fails, one failed request is counted, for the
-// Peer of its result. CallByKey blocks as they do. Applications call Set.Call.
+// CallByKey passes a call through the caller middleware, once, and then to send. The function send
+// makes as many attempts as it needs with [Messenger.Attempt]. If send fails, CallByKey counts one
+// failed request for the Peer of the result. CallByKey blocks until the middleware and send have
+// returned. Applications call Set.Call.
 func (m *Messenger) CallByKey(ctx context.Context, call KeyCall, send Handler, opts ...CallOption) (Message, error) {
 	request := Message{Subject: call.Subject, Header: applyOptions(opts).header, Body: call.Body}
 	if len(m.config.Callers) == 0 {

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// maxCached bounds the replies that one handler's cache holds, in bytes, each with cacheOverhead.
+	// maxCached limits the size of one handler's cache, in bytes. Each reply counts as its size plus
+	// cacheOverhead.
 	maxCached     = 16 * mebi
 	cacheOverhead = 256
 )
@@ -26,20 +27,21 @@ type replyCache struct {
 	bytes   int
 }
 
-// cachedReply is a reply, or one that a running handler will return.
+// cachedReply is a reply in the cache. Its handler may still be running.
 type cachedReply struct {
 	done    chan struct{} // closed when the fields below are valid
 	ok      bool
 	reply   Message
 	expires time.Time
-	err     error // of the handler, nil if its caller has given up
+	err     error // the handler's error; nil if the handler's caller has given up
 }
 
 func newReplyCache(ttl time.Duration, h Handler) *replyCache {
 	return &replyCache{ttl: ttl, handler: h, entries: map[[sha256.Size]byte]*cachedReply{}}
 }
 
-// handle is a Handler. Errors are not kept, but returned to all requests that wait for the call.
+// handle implements Handler. It does not cache errors, but returns an error to all requests that
+// wait for the failed call.
 func (c *replyCache) handle(ctx context.Context, r Message) (Message, error) {
 	key := sha256.Sum256(r.Body)
 	if c.byKey {
@@ -65,7 +67,7 @@ func (c *replyCache) handle(ctx context.Context, r Message) (Message, error) {
 	}
 }
 
-// entry returns the entry of a request. If it is new, the caller must run the handler.
+// entry returns the entry of a request. If the entry is new, the caller must run the handler.
 func (c *replyCache) entry(key [sha256.Size]byte) (e *cachedReply, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,7 +129,7 @@ func (c *replyCache) removeLocked(key [sha256.Size]byte, e *cachedReply) {
 	c.bytes -= len(e.reply.Body) + cacheOverhead
 }
 
-// shared returns the reply with a body that belongs to the receiver.
+// shared returns the reply with a body that the receiver owns.
 func (e *cachedReply) shared() Message {
 	reply := e.reply
 	reply.Body = bytes.Clone(reply.Body)

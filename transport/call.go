@@ -11,20 +11,20 @@ import (
 // the node's name, also if the handler has failed.
 //
 // It chooses the handler with the lowest [Priority]. Among equal handlers it prefers this node, and
-// then the peer with the fewest requests from this node in progress. It asks the next one only if
-// the first certainly did not run the request: the peer cannot be reached, is overloaded or has
-// removed the handler. With [Idempotent] it also retries requests whose outcome is unknown; if no
-// later attempt runs, it returns the error of the last attempt that may have run. With [LeaderOf],
-// only the leader of a group is asked. With [Nearest], distance counts before load.
+// then the peer with the fewest requests from this node in progress. It asks the next node only if
+// the previous node certainly did not run the request: the peer cannot be reached, is overloaded or
+// has removed the handler. With [Idempotent] it also retries requests whose outcome is unknown; if
+// no later attempt runs, it returns the error of the last attempt that may have run. With
+// [LeaderOf], only the leader of a group is asked. With [Nearest], distance counts before load.
 //
 // It blocks until the reply arrives or ctx ends. If no node handles the subject, it fails with
 // ErrNoHandler. Before that it waits up to a second for peers that are not connected, unless
 // [FailFast] is set. Peers learn of a new handler within about a round trip. Call also has the
 // errors of Request.
 //
-// In a fleet, this node asks the hubs for the handlers, so the first call of a subject takes a
-// tenth of a second to fail with ErrNoHandler. Among equal handlers, Call prefers nodes to which it
-// has a connection, and connects to further ones in the background.
+// In a fleet, this node asks the hubs for the handlers, so the first call of a subject takes a tenth
+// of a second to fail with ErrNoHandler. Among equal handlers, Call prefers nodes to which it has a
+// connection, and connects to further nodes in the background.
 func (m *Messenger) Call(ctx context.Context, subject string, body []byte, opts ...CallOption) (Message, error) {
 	o := applyOptions(opts)
 	request := Message{Subject: subject, Header: o.header, Body: body}
@@ -52,7 +52,7 @@ func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions)
 			if len(s.asked) == 0 {
 				return m.failWithoutNode(ctx, request, err)
 			}
-			return result.reply, result.err // the error of an attempt says more
+			return result.reply, result.err // an attempt's error is more informative than the search's
 		}
 
 		reply, err := m.request(ctx, peer, request, true)
@@ -64,8 +64,8 @@ func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions)
 	}
 }
 
-// callLeader sends a request to the leader of a group. It retries while there is none, or while it
-// cannot be reached.
+// callLeader sends a request to the leader of a group. It retries while there is no leader, or while
+// the leader cannot be reached.
 func (m *Messenger) callLeader(ctx context.Context, request Message, o callOptions) (Message, error) {
 	if m.config.Leader == nil {
 		return Message{}, notDone(errors.ErrUnsupported, "this messenger knows no groups")
@@ -113,8 +113,8 @@ type callResult struct {
 	err   error
 }
 
-// add records the result of an attempt. If an earlier attempt may have run, it keeps that result
-// instead of one that certainly did not run.
+// add records the result of an attempt. If an earlier attempt may have run, add keeps that result
+// instead of the result of an attempt that certainly did not run.
 func (r *callResult) add(reply Message, err error) {
 	if errors.Is(r.err, outcome.ErrUnknown) && outcome.Of(withOutcome(err, outcome.NotDone)) == outcome.NotDone {
 		return

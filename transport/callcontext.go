@@ -22,8 +22,9 @@ type callContext struct {
 // Deadline implements context.Context.
 func (c *callContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
-// Value implements context.Context. Package context looks up a key of its own when it derives
-// contexts; with the value of the inner context it needs no goroutine for each.
+// Value implements context.Context. Package context looks up a private key when it derives a
+// context. If it finds the inner context under that key, it needs no goroutine for each derived
+// context.
 func (c *callContext) Value(key any) any { return c.standard().Value(key) }
 
 // Done implements context.Context.
@@ -61,7 +62,7 @@ func (c *callContext) standard() context.Context {
 	return c.inner
 }
 
-// abandon is end for a caller that has left.
+// abandon is like end, but also records when the caller gave up.
 func (c *callContext) abandon() {
 	c.mu.Lock()
 	c.abandoned = time.Now()

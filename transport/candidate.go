@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// ownLoad is the load of this node itself, which is preferred to all peers.
+	// ownLoad is the load that this node assigns to itself. It is negative, so this node is
+	// preferred to all peers.
 	ownLoad = -1
 
 	// unknownRTT is the round trip of a peer without an estimate.
@@ -16,11 +17,11 @@ const (
 )
 
 // candidate is a node that handles the subject of a call. The functions that narrow a list of
-// candidates need at least one, and change the list in place.
+// candidates need at least one candidate, and change the list in place.
 type candidate struct {
 	name     string
 	priority int
-	load     int           // requests of this node in progress there, or ownLoad
+	load     int           // this node's requests in progress on the candidate, or ownLoad
 	rtt      time.Duration // set by nearestOf
 	state    State         // always Up in a full mesh
 }
@@ -33,8 +34,8 @@ func withLowestPriority(all []candidate) []candidate {
 	return slices.DeleteFunc(all, func(c candidate) bool { return c.priority > lowest })
 }
 
-// nearestOf keeps the nearest candidate and those that are about as near. Estimates are not exact,
-// and one of several nodes in a data centre must not get all calls.
+// nearestOf keeps the nearest candidate and all candidates that are about as near. Estimates are not
+// exact, and one of several nodes in a data centre must not get all calls.
 func nearestOf(all []candidate, estimate func(peer string) (time.Duration, bool)) []candidate {
 	shortest := unknownRTT
 	for i := range all {

@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// A carrier is a node that has sent publications to its subscribers: its own as a hub, or those of
-// other nodes. A subscriber that is not connected to the carrier misses them, because of a network
-// fault or because the two disagree about the hubs. It learns of that in one of two ways:
+// A carrier is a node that has sent publications to its subscribers: either its own publications, as
+// a hub, or the publications of other nodes. A subscriber misses them if it is not connected to the
+// carrier, because of a network fault or because the two disagree about the hubs. The subscriber
+// learns of the gap in one of two ways:
 //
 //   - It connects later, and the confirmation of its subscription has the value hasCarried.
 //   - A hub that both are connected to reports a new round of the carrier.
 //
 // The round is a number that changes after the node has carried something. It travels as the
-// priority of an offer for subjectCarrier, which hubs report like any other.
+// priority of an offer for subjectCarrier, which hubs report like any other offer.
 
 const (
 	// subjectCarrier is the subject under which carriers offer their rounds. It has no handler.
@@ -25,8 +26,8 @@ const (
 	carrierWatchID = 0
 	// roundInterval is the shortest time between two rounds of a carrier.
 	roundInterval = time.Second
-	// quietHeader accompanies hasCarried: for how many milliseconds the node has carried nothing.
-	// A subscription that is younger has missed nothing. Release 0.12.0 does not send it.
+	// quietHeader accompanies hasCarried. It says for how many milliseconds the node has carried
+	// nothing. A subscription that is younger has missed nothing. Release 0.12.0 does not send it.
 	quietHeader = "quiet"
 )
 
@@ -34,8 +35,8 @@ const (
 type carrier struct {
 	m *Messenger
 
-	carried    atomic.Bool // ever
-	unreported atomic.Bool // since the current round began
+	carried    atomic.Bool // this node has carried something since it started
+	unreported atomic.Bool // this node has carried something since the current round began
 
 	mu       sync.Mutex
 	round    int
@@ -50,8 +51,8 @@ func (c *carrier) init(m *Messenger) {
 	c.changed = make(chan struct{})
 }
 
-// note records that this node is about to carry a publication or a gap. It must precede the search
-// for subscribers, so that one that subscribes in between learns of the gap.
+// note records that this node is about to carry a publication or a gap. Call it before looking up
+// the subscribers, so that a node that subscribes in between learns of the gap.
 func (c *carrier) note() {
 	if c.unreported.Load() {
 		return
@@ -88,7 +89,8 @@ func (c *carrier) beginRound() bool {
 	return c.counting
 }
 
-// quiet returns the header that says for how long this node has carried nothing, at least.
+// quiet returns a quietHeader with a lower bound of the time for which this node has carried
+// nothing.
 func (c *carrier) quiet() Header {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,7 +101,8 @@ func (c *carrier) quiet() Header {
 	return Header{quietHeader: strconv.FormatInt((c.m.uptime() - c.stopped).Milliseconds(), 10)}
 }
 
-// quietOf returns the time in the quietHeader of a confirmation, 0 without a valid one.
+// quietOf returns the time in the quietHeader of a confirmation, or 0 if that header is missing or
+// invalid.
 func quietOf(h head) time.Duration {
 	ms, err := strconv.ParseUint(h.header()[quietHeader], 10, 40)
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// CheckRequest returns an error unless rawHead is the head of a request that a [Messenger]
-// answers. It is for engines with clients that wait for an answer to each message.
+// CheckRequest returns an error unless rawHead is the head of a request that a [Messenger] answers.
+// Engines use it for clients that wait for an answer to each message, and would hang without one.
 func CheckRequest(rawHead []byte) error {
 	h, err := parseHead(rawHead)
 	switch {

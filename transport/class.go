@@ -11,8 +11,8 @@ const (
 	// Published packets keep their order among the ordinary ones. Several connections share their
 	// bodies, which must not be modified.
 	Published
-	// Bulk packets overtake no packet, but later packets of other classes may overtake them. Their
-	// bodies must not be modified.
+	// Bulk packets never overtake another packet, but later packets of other classes may overtake
+	// them. Their bodies must not be modified.
 	Bulk
 )
 
@@ -20,7 +20,7 @@ const (
 const bulkReply = 256 << 10
 
 // class returns the class of a packet that is not a publication. Large requests are not Bulk: a
-// request whose caller has given up must not run after that caller's next one.
+// request whose caller has given up must not run after that caller's next request.
 func (p packet) class() Class {
 	if p.kind == kindReply && len(p.body) >= bulkReply {
 		return Bulk
@@ -33,14 +33,15 @@ func (p packet) class() Class {
 // all packets share one backlog, and [Messenger.Drain] does not wait for them.
 type ClassConn interface {
 	Conn
-	// SendClass is Send for one packet. Setup.MaxBacklog applies to each class by itself.
+	// SendClass is Send for one packet. Setup.MaxBacklog applies to each class separately.
 	SendClass(Class, Packet) error
 	// ClassBacklog is Backlog for one class.
 	ClassBacklog(Class) int
 	// Flush returns a channel that is closed when the other end has received all packets sent so
-	// far, and this end has received what the other had sent until then, except for Bulk packets. If
-	// the other end cannot confirm that, it is closed when the packets have left the backlog. It may
-	// stay open if the connection ends.
+	// far. By then, this end has also received the packets that the other end had sent up to that
+	// point, except for Bulk packets. If the other end cannot confirm the arrival, the channel is
+	// closed when the packets have left the backlog. The channel may stay open if the connection
+	// ends.
 	Flush() <-chan struct{}
 }
 

@@ -11,14 +11,15 @@ import (
 const (
 	// sweepInterval is how often connections and lookups are checked for use.
 	sweepInterval = 5 * time.Second
-	// idleSweeps is how many sweeps in a row must find one unused before it is closed.
+	// idleSweeps is how many sweeps in a row must find a connection or a lookup unused before it is
+	// closed.
 	idleSweeps = 3
 )
 
 var errIdle = errors.New("the connection was idle")
 
-// demand keeps track of the peers that are dialed on demand. One goroutine sweeps them, and only
-// while there are any.
+// demand keeps track of the peers that are dialed on demand. One goroutine sweeps them for idle
+// connections. It runs only while there are such peers.
 type demand struct {
 	engine OnDemandEngine // nil if the engine dials all peers; set before SetRoutes
 
@@ -27,20 +28,20 @@ type demand struct {
 	sweeping bool
 }
 
-// idleness is what the last sweep has found.
+// idleness records how a peer's connection was used, as of the last sweep.
 type idleness struct {
 	conn   *peerConn
 	uses   int64
-	sweeps int // in a row without use
+	sweeps int // how many sweeps in a row have found no use
 }
 
-// useCount counts the calls on a connection, so that closing it never fails one.
+// useCount counts the calls on a connection, so that closing an idle connection never fails a call.
 type useCount struct {
 	begun atomic.Int64 // negative when the connection is retired
 	ended atomic.Int64
 }
 
-// begin reports whether the caller may use the connection. If so, it must call end.
+// begin reports whether the caller may use the connection. If so, the caller must call end.
 func (u *useCount) begin() bool { return u.begun.Add(1) > 0 }
 
 func (u *useCount) end() { u.ended.Add(1) }
@@ -54,7 +55,7 @@ func (u *useCount) touch() bool {
 	return ok
 }
 
-// settled returns the number of uses so far; ok is false while one is in progress.
+// settled returns the number of uses so far; ok is false while a use is in progress.
 func (u *useCount) settled() (uses int64, ok bool) {
 	uses = u.ended.Load()
 	return uses, u.begun.Load() == uses
@@ -99,7 +100,7 @@ func (p *Peer) beginDialing() bool {
 	return true
 }
 
-// closeWhenIdleLocked adds a peer that the engine dials to those that are swept.
+// closeWhenIdleLocked adds a dialed peer to the peers that sweepPeers checks.
 func (m *Messenger) closeWhenIdleLocked(p *Peer) {
 	d := &m.demand
 	if d.engine == nil {
@@ -115,13 +116,13 @@ func (m *Messenger) closeWhenIdleLocked(p *Peer) {
 	}
 }
 
-// repeat calls sweep at intervals until that returns false or the messenger closes.
+// repeat calls sweep at intervals until sweep returns false or the messenger closes.
 func (m *Messenger) repeat(sweep func() (again bool)) {
 	for m.sleep(sweepInterval) && sweep() {
 	}
 }
 
-// sleep reports whether d has passed before the messenger closed.
+// sleep waits for d. It returns false if the messenger closes first.
 func (m *Messenger) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -159,7 +160,8 @@ func (m *Messenger) sweepPeers() (again bool) {
 	return d.sweeping
 }
 
-// update counts a sweep if the peer was not needed since the last one.
+// update increments i.sweeps if no call has needed the peer since the last sweep, and otherwise
+// resets it.
 func (i *idleness) update(p *Peer) {
 	p.mu.Lock()
 	c, needed := p.conn.Load(), p.wanted || p.waiters > 0
@@ -180,7 +182,7 @@ func (i *idleness) update(p *Peer) {
 	}
 }
 
-// closeIfIdle closes a dialed connection, unless it is used after the given number of uses.
+// closeIfIdle closes a dialed connection, unless its count of uses has grown beyond uses.
 func (c *peerConn) closeIfIdle(uses int64) {
 	// One-way messages may still be on their way over a slow link. Any answer to a request that
 	// follows them proves that they have arrived.

@@ -6,18 +6,21 @@ import (
 	"weak"
 )
 
-// maxUnlisted is how many handles of peers that are not listed keep their statistics in any case.
+// maxUnlisted is how many handles of unlisted peers the messenger always keeps, with their
+// statistics.
 const maxUnlisted = 64
 
-// departedPeers has the handles of further peers that are not listed. They exist only as long as
-// the program refers to them, so that the names of a fleet do not add up.
+// departedPeers holds weak pointers to the handles of unlisted peers beyond maxUnlisted. Such a
+// handle exists only while the program refers to it, so handles do not accumulate as the nodes of a
+// fleet come and go.
 type departedPeers struct {
 	mu      sync.Mutex // also serializes changes of Messenger.peers
 	byName  map[string]weak.Pointer[Peer]
 	pruneAt int // size of byName at which the collected handles are removed
 }
 
-// revive returns the handle with this name after adding it to m.peers, or adds a new one.
+// revive moves the handle with this name back to m.peers, and returns it. If the handle no longer
+// exists, revive creates a new one.
 func (d *departedPeers) revive(m *Messenger, name string) *Peer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -34,7 +37,7 @@ func (d *departedPeers) revive(m *Messenger, name string) *Peer {
 	return p
 }
 
-// trim takes the oldest of the handles that are not listed from m.peers, if there are too many.
+// trim moves the oldest unlisted handles from m.peers to d, so that at most maxUnlisted remain.
 func (d *departedPeers) trim(m *Messenger, unlisted []*Peer) {
 	excess := len(unlisted) - maxUnlisted
 	if excess <= 0 {
@@ -53,7 +56,8 @@ func (d *departedPeers) trim(m *Messenger, unlisted []*Peer) {
 	}
 }
 
-// pruneLocked removes the handles that were collected. It makes a new map, since maps do not shrink.
+// pruneLocked removes the handles that the garbage collector has freed. It makes a new map, since
+// maps do not shrink.
 func (d *departedPeers) pruneLocked() {
 	alive := map[string]weak.Pointer[Peer]{}
 	for name, p := range d.byName {

@@ -9,46 +9,46 @@ import (
 )
 
 // directory knows which nodes of a fleet handle the subjects that this node calls. It watches a
-// subject at all hubs, from the first call until there has been none for a while.
+// subject at all hubs, from the first call until the subject has not been called for a while.
 type directory struct {
 	m *Messenger
 
 	mu        sync.RWMutex
 	hubs      map[*peerConn]struct{} // dialed and open
-	opened    time.Duration          // uptime at which the latest of them was added
+	opened    time.Duration          // uptime at which the latest hub was added
 	bySubject map[string]*lookup
 	byID      map[uint64]*lookup
 	sweeping  bool
 }
 
-// lookup is what the hubs have reported about one subject.
+// lookup holds the hubs' reports about one subject.
 type lookup struct {
 	id      uint64
 	subject string
-	begun   time.Duration // uptime
+	begun   time.Duration // uptime at which the lookup began
 
-	used   atomic.Bool               // since the last sweep
+	used   atomic.Bool               // a call has used the lookup since the last sweep
 	merged atomic.Pointer[providers] // nil after a change
 
 	// Guarded by directory.mu.
 	reports    map[*peerConn]*hubReport
-	last       map[string]int // what only lost hubs have reported, until others have caught up
-	lastSweeps int            // since another hub has reported
+	last       map[string]int // handlers that only lost hubs have reported; kept until other hubs catch up
+	lastSweeps int            // sweeps for which last was kept after another hub had reported
 	idleSweeps int
 }
 
 // hubReport is what one hub has reported about a subject.
 type hubReport struct {
 	priorities map[string]int // by node
-	complete   bool           // its first report has arrived whole
-	regular    bool           // the hub is no stand-in
+	complete   bool           // the hub's first report has arrived completely
+	regular    bool           // the hub is not a stand-in
 }
 
 // providers are the nodes that handle a subject according to any hub.
 type providers struct {
 	nodes    []provider
 	answered int  // hubs whose reports are complete
-	awaited  int  // connected hubs whose reports are not
+	awaited  int  // connected hubs whose reports are incomplete
 	reliable bool // a regular hub has answered; a stand-in may know only some nodes
 }
 
@@ -64,7 +64,7 @@ func (d *directory) init(m *Messenger) {
 	d.bySubject, d.byID = map[string]*lookup{}, map[uint64]*lookup{}
 }
 
-// find returns the lookup of a subject, which it begins if necessary, and its present result.
+// find returns the lookup of a subject and its current result. It begins the lookup if necessary.
 func (d *directory) find(subject string) (*lookup, *providers) {
 	d.mu.RLock()
 	l := d.bySubject[subject]
@@ -114,7 +114,8 @@ func (d *directory) begin(subject string) *lookup {
 	return l
 }
 
-// isHub reports whether the other end of c is a hub now. A former one loses its offers.
+// isHub reports whether the other end of c is a hub now. A former hub is not asked, because it loses
+// its offers.
 func (d *directory) isHub(c *peerConn) bool {
 	if c == d.m.loopback {
 		return d.m.layout.Load().isHub
@@ -158,11 +159,11 @@ func (l *lookup) mergeLocked() *providers {
 	return merged
 }
 
-// hubOpened watches all subjects at a hub, as far as that has not happened.
+// hubOpened sends a hub a watch for each subject that this node does not watch there yet.
 func (d *directory) hubOpened(c *peerConn) {
 	var watches []packet
 	d.mu.Lock()
-	if !c.isClosed() { // hubClosed is called after that
+	if !c.isClosed() { // hubClosed runs only after c is marked as closed
 		if _, known := d.hubs[c]; !known {
 			d.hubs[c], d.opened = struct{}{}, d.m.uptime()
 		}
@@ -214,8 +215,9 @@ func (d *directory) hubClosed(c *peerConn) {
 	}
 }
 
-// keepLocked keeps the handlers that only a lost hub has reported: calls do not need a hub, and the
-// other hubs may be new, or stand-ins that those nodes do not use.
+// keepLocked keeps the handlers that only a lost hub has reported. Calls can still reach these
+// handlers, because calls do not pass through a hub. The other hubs may not know the handlers,
+// because those hubs are new, or are stand-ins that the handlers' nodes do not use.
 func (l *lookup) keepLocked(lost *hubReport) {
 	for _, report := range l.reports {
 		for node := range report.priorities {
@@ -242,7 +244,7 @@ func (l *lookup) isAnsweredLocked() bool {
 	return false
 }
 
-// update takes a kindProviders.
+// update handles a kindProviders packet.
 func (d *directory) update(c *peerConn, h head) error {
 	changes, err := parseChanges(h)
 	if err != nil {
@@ -316,7 +318,7 @@ func (d *directory) unanswered() map[*peerConn][]packet {
 	return watches
 }
 
-// sweepLocked reports whether the lookup is idle.
+// sweepLocked counts one sweep, and reports whether the lookup is idle.
 func (l *lookup) sweepLocked() (idle bool) {
 	// A new hub needs a moment until all nodes have offered their handlers.
 	if l.last != nil && l.isAnsweredLocked() {

@@ -4,12 +4,13 @@ import (
 	"context"
 )
 
-// noHandlerWarning reports messages from Send that are lost. Their senders learn nothing of that.
+// noHandlerWarning is logged when messages from Send are dropped, because their senders get no
+// error.
 const noHandlerWarning = "dropped messages from Send: their subject has no handler"
 
 // earlyMessages are the messages from Send that wait for a handler during Config.SetUp. Their
-// senders would not learn of a refusal. The mutex of services guards them, so that a new handler
-// gets them before any later call.
+// senders would not learn of a refusal. The mutex in type services guards the messages, so that a
+// new handler gets them before any later call.
 type earlyMessages struct {
 	bySubject map[string][]*call // nil outside the set-up
 	count     int
@@ -45,7 +46,8 @@ func (m *Messenger) dropEarly() {
 }
 
 // findOrHold is called for a message from Send that has found no handler. It returns the handler if
-// there is one by now. Otherwise it reports whether the message waits for one.
+// a handler has been added meanwhile. Otherwise it tries to hold the message, and reports whether it
+// did.
 func (c *peerConn) findOrHold(h head, body []byte) (_ *service, held bool) {
 	m, s := c.m, &c.m.services
 	s.mu.Lock()
@@ -70,7 +72,7 @@ func (c *peerConn) findOrHold(h head, body []byte) (_ *service, held bool) {
 }
 
 // deliver passes the waiting messages to a new handler. It does not block, and runs no code of the
-// program: a handler for streams or for calls by key gets none.
+// program. A handler for streams or for calls by key gets no messages.
 func (e *earlyMessages) deliver(to *service) {
 	if to.handler == nil || to.shards != nil {
 		return

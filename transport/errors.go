@@ -32,8 +32,8 @@ var (
 	ErrOverloaded = outcome.ErrOverloaded
 	// ErrClosed means that this messenger was closed. Requests in flight may have run.
 	ErrClosed = outcome.ErrClosed
-	// ErrSubject means that a subject or topic is empty, too long, not UTF-8, or contains control characters,
-	// or that a handler's begins with "kith.".
+	// ErrSubject means that a subject or topic is empty, too long, not UTF-8, or contains control
+	// characters, or that a handler's subject begins with "kith.".
 	ErrSubject = errors.New("kith: invalid subject")
 	// ErrHandled means that the subject already has a handler.
 	ErrHandled = errors.New("kith: subject already has a handler")
@@ -65,8 +65,8 @@ const (
 	codeTimeout = "timeout"
 )
 
-// Coded attaches a code to an error that a handler returns. The caller finds it in
-// RemoteError.Code. Of err itself only the text is sent.
+// Coded attaches a code to an error that a handler returns. The caller finds it in RemoteError.Code.
+// Apart from the code, only the text of err is sent.
 func Coded(code string, err error) error { return &codedError{code, err} }
 
 type codedError struct {
@@ -78,7 +78,7 @@ func (e *codedError) Error() string { return e.err.Error() }
 func (e *codedError) Unwrap() error { return e.err }
 
 // CodeOf returns the code that err has from [Coded] or from a [*RemoteError], and "" if it has none.
-// Middleware finds the code of a handler's error with it.
+// Middleware can use it to get the code of a handler's error.
 func CodeOf(err error) string {
 	if e, ok := errors.AsType[*codedError](err); ok && checkSubject(e.code, false) == nil {
 		return e.code
@@ -89,13 +89,14 @@ func CodeOf(err error) string {
 	return ""
 }
 
-// encodeError returns what is sent of a handler's error.
+// encodeError returns the code and the text that are sent for a handler's error.
 func encodeError(err error) (code string, text []byte) {
 	return cmp.Or(CodeOf(err), codeError), truncate(err.Error())
 }
 
-// refusal reports whether a handler has returned ErrNoHandler because it did not run the request, and returns the reason. An
-// *outcome.Error belongs to a call that the handler has made.
+// refusal reports whether a handler has returned ErrNoHandler because it did not run the request,
+// and returns the reason. An *outcome.Error is not a refusal, because it comes from a call that the
+// handler itself has made.
 func refusal(err error) (reason []byte, ok bool) {
 	if _, called := errors.AsType[*outcome.Error](err); called || !errors.Is(err, ErrNoHandler) {
 		return nil, false
@@ -155,7 +156,8 @@ func contextError(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// canceled is contextError with an outcome. It hides that of the cause, which belongs to another call.
+// canceled is contextError with an outcome. It hides the outcome of the context's cause, because
+// that outcome belongs to another call.
 func canceled(ctx context.Context, o outcome.Outcome) error {
 	return &outcome.Error{Err: contextError(ctx), Outcome: o}
 }

@@ -1,6 +1,7 @@
 package transport
 
-// fifo is a queue in a ring. It keeps some memory when it is empty, since many are filled and emptied in short bursts.
+// fifo is a queue in a ring buffer. It keeps some memory when it is empty, because many queues are
+// filled and emptied in short bursts.
 type fifo[T any] struct {
 	ring     []T
 	first, n int

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// settleTime is how long a node may need to offer its handlers to a hub, after either of them has
-// started or the hub has become one.
+// settleTime is how long a node may need to offer its handlers to a hub, after the node or the hub
+// has started, or after a node has become a hub.
 const settleTime = 5 * time.Second
 
-// appendFromHubs appends the other nodes that handle the subject according to the hubs, unless they
-// were asked or are down.
+// appendFromHubs appends the other nodes that handle the subject according to the hubs, except for
+// nodes that were already asked or are down.
 func (s *search) appendFromHubs(all []candidate) ([]candidate, findings) {
 	m := s.m
 	l, known := m.directory.find(s.subject)
@@ -27,7 +27,7 @@ func (s *search) appendFromHubs(all []candidate) ([]candidate, findings) {
 			c.state, c.load = p.availability()
 		}
 		if c.state == Unknown || c.state == Down {
-			found.complete = false // it may soon be available
+			found.complete = false // the node may soon be available
 		} else {
 			all = append(all, c)
 		}

@@ -2,11 +2,12 @@ package transport
 
 import "time"
 
-// This file decides when a subscription gets a LagError because it had no connection to a carrier.
-// A subscription is established once Ready would have returned. An earlier gap is reported too, but
-// a call of Ready takes that report back.
+// This file decides when a subscription gets a LagError because it had no connection to a carrier. A
+// subscription is established once Ready would have returned. A gap before that moment is reported
+// too, unless the program calls Ready, which discards the report.
 
-// maxRounds limits the carriers whose rounds are kept. To forget one costs a needless LagError.
+// maxRounds limits the carriers whose rounds are kept. Forgetting a round only causes a needless
+// LagError.
 const maxRounds = 4096
 
 // watchState is the progress of the watch of subjectCarrier on a connection to a hub.
@@ -14,14 +15,14 @@ type watchState uint8
 
 const (
 	watchNotNeeded watchState = iota // in a full mesh
-	watchDue                         // it is sent before the first subscription
+	watchDue                         // the watch is sent before the first subscription
 	watchSent
 	watchAnswered
 )
 
 // isReadyLocked reports whether subscriptions of a prefix get all further publications or a
-// LagError: no hub is about to connect, and all connected ones have confirmed the prefix and
-// reported the rounds that precede it.
+// LagError. That is so if no hub is about to connect, and all connected hubs have confirmed the
+// prefix and reported the rounds that precede it.
 func (t *subscriptions) isReadyLocked(prefix string) bool {
 	layout := t.m.layout.Load()
 	for c := range t.conns {
@@ -59,8 +60,8 @@ func (t *subscriptions) establishAllLocked() {
 	t.notifyLocked()
 }
 
-// reportGapLocked tells the established subscriptions of a prefix that they may have missed what a
-// node has carried.
+// reportGapLocked tells the established subscriptions of a prefix that they may have missed
+// publications from a carrier.
 func (t *subscriptions) reportGapLocked(prefix, carrier string) {
 	for _, s := range t.index.byPrefix[prefix] {
 		if s.established {
@@ -70,7 +71,7 @@ func (t *subscriptions) reportGapLocked(prefix, carrier string) {
 }
 
 // reportEarlyGapLocked is reportGapLocked for the subscriptions that are not established. It skips
-// those that began within quiet, a time in which the node has carried nothing.
+// subscriptions that are younger than quiet, the time for which the carrier has carried nothing.
 func (t *subscriptions) reportEarlyGapLocked(prefix, carrier string, quiet time.Duration) {
 	for _, s := range t.index.byPrefix[prefix] {
 		if !s.established && t.m.uptime()-s.began >= quiet {
@@ -96,7 +97,7 @@ func (t *subscriptions) connClosed(c *peerConn) {
 				continue
 			}
 			for _, s := range t.index.byPrefix[prefix] {
-				s.established = true // it may have received publications already
+				s.established = true // the subscription may have received publications already
 			}
 			t.reportGapLocked(prefix, c.remote.Name)
 		}
@@ -104,8 +105,9 @@ func (t *subscriptions) connClosed(c *peerConn) {
 	t.establishAllLocked()
 }
 
-// confirm takes a peer's confirmation of a prefix. Its subscriptions have missed what the peer has
-// carried so far. A hub that was lost may also have carried publications in an earlier run, or
+// confirm handles a peer's confirmation of a prefix. It reports a gap if the peer has already
+// carried publications, because the subscriptions have missed them. In a fleet, it also reports a
+// gap after a hub has reconnected. That hub may have carried publications in an earlier run, or
 // reported the rounds of a carrier that has gone since.
 func (t *subscriptions) confirm(c *peerConn, h head) {
 	t.mu.Lock()
@@ -127,7 +129,7 @@ func (t *subscriptions) confirm(c *peerConn, h head) {
 	t.notifyLocked()
 }
 
-// takeRounds takes a hub's report about subjectCarrier.
+// takeRounds handles a hub's report about subjectCarrier.
 func (t *subscriptions) takeRounds(hub *peerConn, h head) error {
 	changes, err := parseChanges(h)
 	if err != nil {
@@ -154,20 +156,22 @@ func (t *subscriptions) takeRounds(hub *peerConn, h head) error {
 	return nil
 }
 
-// checkCarrierLocked reports a gap to the subscriptions that a node with a new round does not know.
+// checkCarrierLocked is called when a carrier has begun a new round. It reports a gap to each
+// subscription that the carrier has not confirmed.
 func (t *subscriptions) checkCarrierLocked(carrier string) {
 	var c *peerConn
 	if p := t.m.findPeer(carrier); p != nil {
 		c = p.conn.Load()
 	}
 
-	// The use keeps the connection to a former hub open while its publications are on their way.
+	// Counting a use keeps the connection to a former hub open while its publications are on their
+	// way.
 	connected := c != nil && c.uses.touch()
 	for prefix := range t.index.byPrefix {
 		if !connected || !c.announced.confirmed(prefix) {
 			t.reportGapLocked(prefix, carrier)
 		}
-		if !connected { // otherwise its confirmation says more
+		if !connected { // if the carrier is connected, confirm reports the gap more precisely
 			t.reportEarlyGapLocked(prefix, carrier, 0)
 		}
 	}

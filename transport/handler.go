@@ -126,8 +126,8 @@ type services struct {
 	mu        sync.RWMutex
 	closed    bool
 	bySubject map[string]*service
-	revision  uint64        // of bySubject and closed
-	changed   chan struct{} // closed and replaced when they change
+	revision  uint64        // counts the changes of bySubject and closed
+	changed   chan struct{} // closed and replaced when revision changes
 	log       fifo[string]  // the subject of each of the latest revisions
 	early     earlyMessages
 }
@@ -189,7 +189,7 @@ type service struct {
 	stream  StreamHandler // for streams
 	handleOptions
 
-	executing       atomic.Int64 // for SubjectStats, as are the next two lines
+	executing       atomic.Int64 // this field and those on the next two lines are for SubjectStats
 	failed, refused atomic.Uint64
 	latency         histogram
 
@@ -303,8 +303,8 @@ func (s *service) unfinished(late bool) int {
 	return s.calls.running + s.calls.waiting - s.late
 }
 
-// refused says which calls a service refuses. Each value includes the previous ones. One-way messages
-// come last, because their senders do not learn of a refusal.
+// refused says which calls a service refuses. Each value includes the previous values. One-way
+// messages come last, because their senders do not learn of a refusal.
 type refused uint8
 
 const (
@@ -348,7 +348,8 @@ func (s *service) summary() SubjectStats {
 	return out
 }
 
-// withTrace adds the trace context of the request that ctx belongs to, unless the header has its own.
+// withTrace adds the trace context of the request that ctx belongs to, unless the header already has
+// a trace context.
 func withTrace(ctx context.Context, h Header) Header {
 	c, _ := ctx.Value(callKey{}).(*call)
 	if c == nil || c.request.Header[Traceparent] == "" || h[Traceparent] != "" {

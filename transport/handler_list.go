@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// handlerList has the subjects for which a node handles requests, or their changes.
+// handlerList lists the subjects for which a node handles requests, or the changes to that list.
 type handlerList struct {
 	Revision   uint64         `json:"revision"`
 	Priorities map[string]int `json:"priorities"` // by subject
@@ -16,7 +16,7 @@ type handlerList struct {
 }
 
 // changedLocked records that the handler of a subject was added or removed. The log has no more
-// entries than there are handlers: beyond that, the whole list is shorter.
+// entries than there are handlers: with more changes than that, sending the whole list is cheaper.
 func (s *services) changedLocked(subject string) {
 	s.log.push(subject)
 	for s.log.len() > len(s.bySubject) {
@@ -31,7 +31,7 @@ func (s *services) notifyLocked() {
 	s.changed = make(chan struct{})
 }
 
-// changedSince returns a channel that is closed once the revision differs from the known one.
+// changedSince returns a channel that is closed once the revision differs from known.
 func (s *services) changedSince(known uint64) <-chan struct{} {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -41,8 +41,8 @@ func (s *services) changedSince(known uint64) <-chan struct{} {
 	return s.changed
 }
 
-// list returns the changes after a revision. It returns the whole list for revision 0, and for
-// others that the log does not cover.
+// list returns the changes after a revision. It returns the whole list for revision 0, and for any
+// revision that the log does not cover.
 func (s *services) list(since uint64) handlerList {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -70,7 +70,8 @@ func (s *services) list(since uint64) handlerList {
 	return list
 }
 
-// applyTo returns the priorities after the list. It may modify before, or return the list's map.
+// applyTo applies the list to the priorities in before, and returns the result. It may modify
+// before, or return the list's own map.
 func (l handlerList) applyTo(before map[string]int) map[string]int {
 	if l.Since == 0 || before == nil {
 		return l.Priorities

@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// inProgress holds what is in progress on one connection, by ID: requests that wait for
-// replies, requests that are being served, or streams.
+// inProgress holds the work in progress on one connection, by ID: requests that wait for replies,
+// requests that are being served, or streams.
 type inProgress[T any] struct {
 	mu     sync.Mutex
 	byID   map[uint64]T
@@ -17,7 +17,8 @@ type inProgress[T any] struct {
 
 var errDuplicate = errors.New("kith: this ID is in use")
 
-// add fails with ErrOverloaded at the limit, with errDuplicate if the ID is in use, and with the error given to close.
+// add fails with ErrOverloaded at the limit, with errDuplicate if the ID is in use, and, after
+// close, with the error given to close.
 func (p *inProgress[T]) add(id uint64, v T, limit int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,7 +50,8 @@ func (p *inProgress[T]) all() []T {
 	return slices.Collect(maps.Values(p.byID))
 }
 
-// remove returns what it has removed. Of several callers only one gets it.
+// remove removes and returns the entry with this ID. If several callers remove the same ID, only one
+// gets the entry.
 func (p *inProgress[T]) remove(id uint64) (v T, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,16 +7,16 @@ import (
 	"github.com/kith-go/kith/internal/fair"
 )
 
-// lane has the calls of one shard, or all calls of a handler without shards.
+// lane holds the calls of one shard, or all calls of a handler without shards.
 type lane struct {
 	running int // calls that have begun and are not finished, including their answers
 	waiting fifo[*call]
 
 	order *fair.Order // nil until a call waits, because a handler may have many lanes
-	// cancels: the last caller that gave up had announced no deadline.
+	// cancels is set if the last caller that gave up had announced no deadline.
 	cancels bool
-	// ordered is the number of waiting calls up to the last one-way message. These keep their order,
-	// because the sender of such a message does not wait before it sends the next.
+	// ordered is the number of waiting calls up to the last one-way message. These calls keep their
+	// order, because the sender of a one-way message does not wait before it sends the next message.
 	ordered int
 }
 
@@ -32,7 +32,7 @@ func (l *lane) push(c *call) {
 	}
 }
 
-// learn takes the outcome of a call that has waited.
+// learn tells l.order whether a call that has waited was answered, or whether its caller gave up.
 func (l *lane) learn(c *call) {
 	switch {
 	case !c.left.IsZero():
@@ -63,9 +63,10 @@ func (l *lane) takeAt(i int, now time.Time) *call {
 	return c
 }
 
-// takeForward removes and returns the next call, and marks the earlier ones as overtaken. They stay
-// in the queue: most callers give up soon, which shows how long they wait. Because such calls never
-// run, it passes over none whose deadline says that it has time.
+// takeForward removes and returns the next call, and marks the calls before it as overtaken.
+// Overtaken calls stay in the queue, because most of their callers give up soon, and that shows how
+// long callers are willing to wait. They never run, so takeForward does not overtake a call whose
+// deadline leaves it enough time.
 func (l *lane) takeForward(now time.Time) *call {
 	next := l.next(now)
 	i := sort.Search(next, func(i int) bool { return !l.waiting.at(i).overtaken })

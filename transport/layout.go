@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// layout says which nodes are hubs. A regular hub is one that is not a stand-in. A layout is not
+// layout says which nodes are hubs. A regular hub is a hub that is not a stand-in. A layout is not
 // changed after it has been stored.
 type layout struct {
-	// In the order of the routes.
-	hubs     []*Peer // all but this node
-	regular  []*Peer // other than this node
+	// These lists are in the order of the routes.
+	hubs     []*Peer // all hubs except this node
+	regular  []*Peer // the regular hubs except this node
 	standIns []*Peer // may include this node
 
-	isHub        bool          // this node is one
-	isRegularHub bool          // it sends its publications directly to their subscribers
+	isHub        bool          // this node is a hub
+	isRegularHub bool          // this node sends its publications directly to their subscribers
 	isFleet      bool          // some node is not a regular hub
 	grew         time.Duration // uptime at which a peer was last added, or the fleet began
 }
@@ -54,14 +54,14 @@ func (l *layout) mayRelayThrough(p *Peer) bool {
 		slices.Contains(l.standIns, p) && firstConnected(l.regular) == nil
 }
 
-// missesRegularHub reports whether there is no connection to a regular hub that may be running.
+// missesRegularHub reports whether some regular hub may be running but is not connected.
 func (l *layout) missesRegularHub() bool {
 	return slices.ContainsFunc(l.regular, func(p *Peer) bool {
 		return p.conn.Load() == nil && !p.isGone()
 	})
 }
 
-// firstConnected returns the connection to the first peer that has one, or nil.
+// firstConnected returns the connection to the first connected peer, or nil.
 func firstConnected(peers []*Peer) *peerConn {
 	for _, p := range peers {
 		if c := p.conn.Load(); c != nil && !c.isClosed() {

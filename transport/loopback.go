@@ -2,7 +2,7 @@ package transport
 
 import "bytes"
 
-// loopbackConn connects a node to itself: packets are received by the sending goroutine.
+// loopbackConn connects a node to itself: the goroutine that sends a packet also delivers it.
 type loopbackConn struct{ other *peerConn }
 
 func (c *loopbackConn) Send(packets ...Packet) error {

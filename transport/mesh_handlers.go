@@ -8,8 +8,8 @@ import (
 
 // In a full mesh, a node that makes calls asks each peer which subjects it handles.
 
-// subjectHandlers replies with the subjects that a node handles, as soon as they differ from the
-// revision in the request.
+// subjectHandlers replies with the subjects that a node handles, as soon as the revision of that
+// list differs from the revision in the request.
 const subjectHandlers = "kith.handlers"
 
 // changesHeader, if not empty, lets subjectHandlers reply with the changes alone.
@@ -48,8 +48,8 @@ func (s *search) appendFromMesh(all []candidate) ([]candidate, findings) {
 	return all, found
 }
 
-// followHandlers makes this messenger follow which subjects its peers handle. The first Call
-// starts that.
+// followHandlers makes this messenger keep track of the subjects that its peers handle. Tracking
+// begins with the first Call.
 func (m *Messenger) followHandlers() {
 	if m.followsHandlers.Load() {
 		return

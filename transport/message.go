@@ -9,9 +9,8 @@ import (
 
 // Message is a request, a reply or a publication.
 type Message struct {
-	// Peer is the sender's name; empty if the sender is a client that is not a peer, also if
-	// another node has routed its request.
-	// Handlers need not set it in replies.
+	// Peer is the sender's name; empty if the sender is a client that is not a peer, even if another
+	// node has routed its request. Handlers need not set it in replies.
 	Peer string
 	// Subject is the subject of the request or the topic of the publication. Handlers need not set it in replies.
 	Subject string
@@ -38,9 +37,9 @@ type Middleware func(next Handler) Handler
 // Caller sends a request to a peer. It fails as Messenger.Request does.
 type Caller func(ctx context.Context, peer string, request Message) (reply Message, err error)
 
-// CallerMiddleware wraps a Caller. It need not call next. It may call next again only after an
-// error whose outcome is NotDone. If it returns its own error after calling next, that error still
-// reports that the request ran or may have run.
+// CallerMiddleware wraps a Caller. It need not call next. It may call next again only after an error
+// whose outcome is NotDone. If it returns its own error after calling next, the outcome of that
+// error still says that the request ran or may have run.
 //
 // It sees each attempt of [Messenger.Call]. If Call finds no node to ask, the peer is "", and next
 // returns Call's error at once. It does not see the requests that a node routes for a ZeroMQ client.
@@ -76,17 +75,19 @@ func First(n int) CallOption { return func(o *callOptions) { o.first = n } }
 // empty slice that is not nil, no peer is asked.
 func To(peers ...string) CallOption { return func(o *callOptions) { o.to = peers } }
 
-// Idempotent makes Call ask the next node, too, if the first one may have run the request without replying.
+// Idempotent makes Call ask the next node, even if the first node may have run the request without
+// replying.
 func Idempotent() CallOption { return func(o *callOptions) { o.idempotent = true } }
 
 // Nearest makes Call prefer the node with the shortest round trip among the handlers of equal
-// [Priority]. This node comes first. Others within 1 ms + 10 % of the shortest round trip share the
-// calls by load, and those without an estimate (see Config.RTT) come last. If the nearest node
+// [Priority]. This node comes first. Other nodes within 1 ms + 10 % of the shortest round trip share
+// the calls by load, and nodes without an estimate (see Config.RTT) come last. If the nearest node
 // certainly did not run the request, the next nearest is asked. With [LeaderOf] it has no effect.
 func Nearest() CallOption { return func(o *callOptions) { o.nearest = true } }
 
-// LeaderOf makes Call ask the node that leads a group, see package group. While there is no leader, or it cannot be
-// reached or does not handle the subject, the call tries again until its context ends. With FailFast it fails at once.
+// LeaderOf makes Call ask the node that leads a group, see package group. While there is no leader,
+// or the leader cannot be reached or does not handle the subject, the call tries again until its
+// context ends. With FailFast it fails at once.
 func LeaderOf(group string) CallOption { return func(o *callOptions) { o.leaderOf = group } }
 
 // applyOptions allocates only if there are options.

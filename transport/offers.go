@@ -13,8 +13,8 @@ type priorityChange struct {
 	removed  bool
 }
 
-// priorityChanges are changes of handlers: by subject in kindOffer, and by node in kindProviders.
-// On the wire each is a header whose value is the priority in decimal, or empty for a removal.
+// priorityChanges are changes of handlers: by subject in kindOffer, and by node in kindProviders. On
+// the wire each change is a header whose value is the priority in decimal, or empty for a removal.
 type priorityChanges map[string]priorityChange
 
 // headers encodes the changes as at least one header, each of which fits into a packet.
@@ -67,8 +67,8 @@ func (c *peerConn) offerHandlers() {
 	}
 }
 
-// keepOffering sends all offers, and then their changes. If the hub may have refused some, and
-// others have been removed, it sends all again.
+// keepOffering sends all offers, and then their changes. If the hub may have refused some offers,
+// and removals have made room since, keepOffering sends all offers again.
 func (c *peerConn) keepOffering() {
 	list := c.m.services.list(0)
 	offered := list.Priorities
@@ -79,7 +79,7 @@ func (c *peerConn) keepOffering() {
 		return changes
 	}
 
-	var refused, removed bool // since all were sent
+	var refused, removed bool // whether that has happened since all offers were last sent
 	var retry <-chan time.Time
 	for changes := all(); c.sendOffers(changes) == nil; {
 		if refused && removed && retry == nil {
@@ -90,7 +90,7 @@ func (c *peerConn) keepOffering() {
 		case <-c.m.services.changedSince(list.Revision):
 			list = c.m.services.list(list.Revision)
 			changes = list.diff(offered)
-			// A hub that sends no kindRefused is assumed to have the limit of this node.
+			// A hub that sends no kindRefused is assumed to have the same limit as this node.
 			refused = refused || len(offered)+len(changes) >= c.m.config.Limits.Prefixes
 			removed = removed || changes.hasRemoval()
 			offered = list.applyTo(offered)

@@ -3,10 +3,10 @@ package transport
 import "sync/atomic"
 
 // OneWayStats counts the messages from Send that have reached this node since the messenger started,
-// without kith's own. Their senders learn nothing of a failure.
+// except kith's own messages. Their senders are not told about failures.
 type OneWayStats struct {
-	// Failed counts those that had no handler or were refused, and those whose handler returned an
-	// error, panicked, or was still running at Close.
+	// Failed counts the messages that had no handler or were refused. It also counts the messages
+	// whose handler returned an error, panicked, or was still running at Close.
 	Failed int64
 	// Unhandled is Failed plus the messages that are queued or running.
 	Unhandled int64

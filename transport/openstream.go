@@ -13,9 +13,9 @@ import (
 // fails, when this messenger closes, and when the handler returns.
 type StreamHandler func(ctx context.Context, s *Stream) error
 
-// HandleStream registers the handler for streams that are opened with this subject. Handle
-// and HandleStream share the subjects. Of the options, Concurrency limits the streams that
-// are served at the same time; further ones are refused with ErrOverloaded.
+// HandleStream registers the handler for streams that are opened with this subject. Handle and
+// HandleStream share one set of subjects. The option Concurrency limits the streams that are served
+// at the same time; further streams are refused with ErrOverloaded.
 func (m *Messenger) HandleStream(subject string, h StreamHandler, opts ...HandleOption) error {
 	if h == nil {
 		return errors.New("kith: nil handler")
@@ -83,8 +83,8 @@ func (c *peerConn) openStream(ctx context.Context, request Message) (_ *Stream, 
 	return nil, true, canceled(ctx, outcome.Unknown)
 }
 
-// serveStream starts the handler of a stream that the peer opens. The handler's first
-// packet, credit, informs the peer that the stream is accepted.
+// serveStream starts the handler of a stream that the peer opens. The first packet in return grants
+// credit, which informs the peer that the stream is accepted.
 func (c *peerConn) serveStream(h head) error {
 	service := c.m.services.find(h.subject)
 	if service == nil || service.stream == nil || service.subject == httpstream.Subject && c.remote.Name == "" {

@@ -52,8 +52,9 @@ type PeerStatus struct {
 	Err error
 }
 
-// Peer is a permanent handle of one peer, across its restarts and changes of address. Calls wait for a connection
-// until their context ends; with FailFast they do not wait. It may be used by any number of goroutines.
+// Peer is a permanent handle of one peer, across its restarts and changes of address. Calls wait for
+// a connection until their context ends. With FailFast they do not wait. It may be used by any
+// number of goroutines.
 type Peer struct {
 	m     *Messenger
 	name  string
@@ -118,7 +119,7 @@ func (p *Peer) setLocked(s State, c *peerConn) {
 	p.notifyLocked()
 }
 
-// list takes the peer's route, and reports whether the engine must begin to dial it. If the engine
+// list stores the peer's route, and reports whether the engine must begin to dial it. If the engine
 // cannot dial on demand, it dials every peer.
 func (p *Peer) list(r Route) (dial bool) {
 	p.mu.Lock()
@@ -168,7 +169,7 @@ func (p *Peer) connOpened(c *peerConn) {
 	defer p.mu.Unlock()
 	p.status.Incarnation = c.remote.Incarnation
 	c.resumed, p.broken = p.broken, false
-	if p.dialing { // otherwise the engine is about to close it
+	if p.dialing { // otherwise the engine is about to close c
 		p.setLocked(Up, c)
 	}
 }
@@ -203,14 +204,15 @@ func (p *Peer) dialFailed(err error) {
 	}
 }
 
-// isAboutToConnect reports whether even a call that fails fast waits for the attempt to connect:
-// it has caused that attempt, or this node has just joined.
+// isAboutToConnect reports whether even a call with FailFast should wait for the attempt to connect.
+// That is so if the call has caused the attempt, or if this node has just joined.
 func (p *Peer) isAboutToConnect(s PeerStatus) bool {
 	return s.State == Connecting && (p.m.inFleet() || errors.Is(s.Err, ErrNotAdmitted))
 }
 
-// connected returns the connection to the peer, and has it dialed if necessary. Without one it
-// waits until ctx ends. If failFast is set it waits only while the peer is about to connect.
+// connected returns the connection to the peer, and makes the engine dial the peer if necessary.
+// Without a connection, it waits until ctx ends. If failFast is set it waits only while the peer is
+// about to connect.
 func (p *Peer) connected(ctx context.Context, failFast bool) (*peerConn, error) {
 	if c := p.conn.Load(); c != nil {
 		return c, nil
@@ -231,7 +233,7 @@ func (p *Peer) connected(ctx context.Context, failFast bool) (*peerConn, error) 
 			return c, nil
 		case status.State == Unknown:
 			return nil, ErrNoPeer
-		case !dialing: // it was listed again, or hung up on, after want
+		case !dialing: // the peer was listed again, or the engine hung up, after the call of want
 			continue
 		case failFast && !p.isAboutToConnect(status):
 			return nil, status.unreachable(ErrUnreachable)
@@ -259,8 +261,9 @@ func (s PeerStatus) unreachable(err error) error {
 	return notDone(err, "%s", hint)
 }
 
-// call runs try on a connection to the peer. After ErrUnreachable it waits for the next connection and
-// tries again, unless failFast is set or the error is final, as it is once something was sent.
+// call runs try on a connection to the peer. After ErrUnreachable it waits for the next connection
+// and tries again, unless failFast is set or the error is final. An error is final once something
+// was sent.
 func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try func(*peerConn) (final bool, err error)) error {
 	p := m.findPeer(peer)
 	if p == nil {
@@ -274,7 +277,7 @@ func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try fu
 		if err != nil {
 			return err
 		}
-		if !c.uses.begin() { // it was idle, and is being closed
+		if !c.uses.begin() { // the connection was idle, and is being closed
 			<-c.closed
 			continue
 		}

@@ -9,8 +9,9 @@ import (
 	"github.com/kith-go/kith/internal/retry"
 )
 
-// peerConn is one connection to a peer or client. A connection that this node dialed carries its requests, streams
-// and subscriptions, and the replies to them; an accepted one carries those of the other side.
+// peerConn is one connection to a peer or client. A connection that this node dialed carries this
+// node's requests, streams and subscriptions, and the replies to them. An accepted connection
+// carries the other side's. The comment on each field says to which of the two kinds it applies.
 type peerConn struct {
 	m      *Messenger
 	conn   ClassConn
@@ -28,17 +29,17 @@ type peerConn struct {
 	following    atomic.Bool             // dialed: a goroutine keeps handles up to date
 	handles      peerHandlers            // dialed: the subjects that the peer handles
 	streams      inProgress[*Stream]     // both
-	httpStreams  inProgress[*Stream]     // both: those of package forward
+	httpStreams  inProgress[*Stream]     // both: the streams of package forward
 	uses         useCount                // dialed: calls, so that an idle connection can be closed
 	offering     atomic.Bool             // dialed: a goroutine tells the hub of this node's handlers
 	takesRelayed atomic.Bool             // accepted: the subscriber understands kindRelay
 	hasRelayed   atomic.Bool             // accepted: the peer has sent publications to be passed on
 
-	routed atomic.Int32 // accepted: plain requests that the router has
+	routed atomic.Int32 // accepted: plain requests in progress in the router
 	expiry expiry       // accepted: the deadlines of plain requests
 	socket subSocket    // accepted: the subscriptions of a SUB socket
 
-	gotOneWay  lastUse     // accepted: it has carried messages from Send
+	gotOneWay  lastUse     // accepted: the connection has carried messages from Send
 	unflushed  lastUse     // both: this node has sent something that Drain waits for
 	peerDrains atomic.Bool // dialed: see announceDrain
 
@@ -48,7 +49,7 @@ type peerConn struct {
 	delayed   atomic.Int32 // answers that wait for room outside of handlers
 	closeOnce sync.Once
 	closed    chan struct{}
-	ended     atomic.Bool // closed is closed; faster to read
+	ended     atomic.Bool // set when the channel closed is closed; faster to read than the channel
 }
 
 func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
@@ -63,7 +64,8 @@ func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
 	return conn
 }
 
-// peerBehind returns the handle of a remote, or nil. One that claims this node's name is not a peer.
+// peerBehind returns the handle of a remote, or nil. A remote that claims this node's name is not a
+// peer.
 func (m *Messenger) peerBehind(r Remote) *Peer {
 	if r.Name == m.self.Name {
 		return nil
@@ -104,7 +106,8 @@ func (m *Messenger) open(conn Conn, r Remote) *peerConn {
 }
 
 // attach makes a dialed connection to a hub carry announcements: subscriptions and handlers. In a
-// small cluster every peer is a hub. Further calls add what a change of the layout requires.
+// small cluster every peer is a hub. Call attach again after the layout changes, to add the
+// announcements that are now needed.
 func (c *peerConn) attach() {
 	c.m.subs.connOpened(c)
 	if !c.m.inFleet() {
@@ -134,7 +137,7 @@ func (c *peerConn) Closed(err error) {
 		delete(c.m.conns, c)
 		c.m.mu.Unlock()
 		if c.peer != nil && c.remote.Dialed {
-			c.peer.connClosed(c, err) // before closed, after which callers ask for the next connection
+			c.peer.connClosed(c, err) // before c.closed is closed, because callers then ask for the next connection
 		}
 		c.ended.Store(true)
 		close(c.closed)
@@ -210,7 +213,7 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 		if s, ok := c.httpStreams.find(h.id); ok {
 			return s.receive(h, body)
 		}
-		return nil // it has ended
+		return nil // the stream has ended
 	case kindRelay, kindGap:
 		return c.receiveRelayed(h, rawHead, body)
 	case kindReply, kindError, kindPublish, kindSubscribed, kindLag, kindProviders, kindRefused:
@@ -305,7 +308,8 @@ func (c *peerConn) countedPeer() *Peer {
 	return c.m.peerBehind(c.remote)
 }
 
-// sendWaiting is send that waits while the connection's queue is full. It returns ErrFull when stop is closed.
+// sendWaiting is like send, but waits while the connection's queue is full. It returns ErrFull when
+// stop is closed.
 func (c *peerConn) sendWaiting(stop <-chan struct{}, p packet) error {
 	var wait retryDelay
 	for {

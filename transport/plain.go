@@ -12,18 +12,20 @@ import (
 // A plain request comes from a stock ZeroMQ socket, and is for the cluster rather than for this node;
 // see docs/reference/wire.md. It gets exactly one packet: a kindReply whose subject is the status.
 //
-// If Call would choose this node, the handler gets the request as it gets a binary one. All other
-// requests go to the router, a service that makes the call for the client.
+// If Call would choose this node, the handler gets the request directly, like a binary request. All
+// other requests go to the router, a service that makes the call for the client.
 
 const (
-	// routerName is no subject: clients cannot address the router.
+	// routerName is the name of the router's service. It is not registered as a subject, so clients
+	// cannot address the router.
 	routerName = "plain requests"
-	// maxRouted limits the requests that the router has in progress, including their wait for a slow
-	// reader. One connection may have maxRoutedEach of them.
+	// maxRouted limits the requests that the router has in progress, including requests whose
+	// answers wait for a slow reader. One connection may have maxRoutedEach of them.
 	maxRouted, maxRoutedEach = 16 << 10, 1 << 10
 
-	// subjectRouted marks a request that a node makes for a client; routedHeader has the real subject.
-	// 0.12.0 would take the node for the sender, but has no such handler, and so runs nothing.
+	// subjectRouted marks a request that a node makes for a client; routedHeader has the real
+	// subject. A node of release 0.12.0 would mistake the routing node for the sender. It has no
+	// handler for this subject, so it refuses the request instead.
 	subjectRouted = "kith.routed"
 	routedHeader  = "subject"
 
@@ -40,7 +42,7 @@ func (c *peerConn) servePlain(h head, body []byte) error {
 
 	r := c.newCall(s.subject, h, body)
 	r.plain = true
-	defer c.expireAt(r.deadline) // once the timer can find the request
+	defer c.expireAt(r.deadline) // deferred, so that the timer can find the request
 	return r.admit(s)
 }
 
@@ -58,7 +60,8 @@ func (c *call) toRouter() {
 	})
 }
 
-// leaveRouter frees a call's share of the router, if it has one, after its answer.
+// leaveRouter removes an answered call from its connection's count of routed requests. It does
+// nothing for other calls.
 func (c *call) leaveRouter() {
 	if c.service == c.conn.m.router {
 		c.conn.routed.Add(-1)
@@ -127,7 +130,8 @@ func (m *Messenger) isRouted(ctx context.Context) bool {
 	return c != nil && c.service == m.router
 }
 
-// requestRouted is request for the router. The peer's handler sees a client as the sender.
+// requestRouted is like request, for a call that the router makes. The peer's handler sees a client
+// as the sender.
 func (c *peerConn) requestRouted(ctx context.Context, r Message) (a answer, sent bool) {
 	a, sent = c.request(ctx, Message{Subject: subjectRouted, Header: Header{routedHeader: r.Subject}, Body: r.Body})
 	if e, ok := errors.AsType[*outcome.Error](a.err); ok && e.Err == ErrNoHandler && e.Hint == "" {

@@ -7,12 +7,13 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// expiry answers the plain requests of a connection at their deadlines, whatever their handlers do. It
-// has one timer for the earliest deadline: a timer for each request costs an eighth of the node's time.
+// expiry answers the plain requests of a connection at their deadlines, whatever their handlers do.
+// It has one timer, for the earliest deadline, because a timer for each request would cost an eighth
+// of the node's time.
 type expiry struct {
 	mu    sync.Mutex
 	timer *time.Timer // nil before the first request
-	at    time.Time   // when it fires; zero if it is not set
+	at    time.Time   // when the timer fires; zero if it is not set
 }
 
 // expiryPause is the shortest time between two scans of the requests that remain.

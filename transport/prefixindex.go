@@ -7,7 +7,7 @@ import "slices"
 type prefixIndex[V comparable] struct {
 	byPrefix map[string][]V
 	ofLength [MaxSubject + 1]int // number of prefixes of each length
-	// positions has the index of each value in byPrefix. The usual one, 0, needs no entry.
+	// positions has the index of each value in byPrefix. The usual index, 0, is not stored.
 	positions map[prefixValue[V]]int
 }
 
@@ -22,7 +22,7 @@ func (x *prefixIndex[V]) find(prefix string, v V) (values []V, i int, found bool
 	return values, i, len(values) > 0 && values[i] == v
 }
 
-// add registers v under a prefix, once. It reports whether it is the first value there.
+// add registers v under a prefix, once. It reports whether v is the first value there.
 func (x *prefixIndex[V]) add(prefix string, v V) (first bool) {
 	values, _, found := x.find(prefix, v)
 	if found {
@@ -40,7 +40,7 @@ func (x *prefixIndex[V]) add(prefix string, v V) (first bool) {
 	return first
 }
 
-// remove reports whether v was the last value under the prefix.
+// remove removes v from a prefix, and reports whether v was the last value there.
 func (x *prefixIndex[V]) remove(prefix string, v V) (last bool) {
 	values, i, found := x.find(prefix, v)
 	if !found {
@@ -74,7 +74,8 @@ func (x *prefixIndex[V]) match(dst []V, topic string) []V {
 	return dst
 }
 
-// appendMissing appends those of values, which differ from each other, that dst does not have.
+// appendMissing appends each element of values that dst does not have. values must have no
+// duplicates.
 func appendMissing[V comparable](dst, values []V) []V {
 	const searchable = 32 // a map is slower for fewer values
 

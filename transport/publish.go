@@ -16,9 +16,9 @@ import (
 // supplies only the trace context. The error is ErrSubject, ErrTooLarge or ErrClosed, and nothing
 // was sent then.
 //
-// In a fleet, a node that is not a hub, or only stands in for one, sends the message to one hub,
-// which passes it on. That counts as one connection, whether there are subscribers or not. Without
-// a connection to a hub, the message waits for one for up to ten seconds.
+// In a fleet, a node that is not a hub, or is only a stand-in hub, sends the message to one hub,
+// which passes it on. That counts as one connection, whether there are subscribers or not. Without a
+// connection to a hub, the message waits for up to ten seconds.
 func (m *Messenger) Publish(ctx context.Context, topic string, body []byte, opts ...CallOption) (reached int, err error) {
 	msg := Message{Subject: topic, Header: withTrace(ctx, applyOptions(opts).header), Body: body}
 	if err = m.checkMessage(msg); err == nil && m.isShut() {
@@ -46,7 +46,7 @@ func (m *Messenger) Publish(ctx context.Context, topic string, body []byte, opts
 	}
 	for _, c := range subscribers {
 		if relayed != nil && c.takesRelayed.Load() && c.remote.Name != m.self.Name {
-			continue // it gets the message from the hub
+			continue // this subscriber gets the message from the hub
 		}
 		if c.publish(Packet{head, body}) {
 			reached++
@@ -109,7 +109,7 @@ func (s *subscribers) subscribe(c *peerConn, h head) error {
 func (s *subscribers) add(c *peerConn, prefix string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.isClosed() { // remove is called after that
+	if c.isClosed() { // remove runs only after c is marked as closed
 		return ErrUnreachable
 	}
 	own := s.prefixes[c]
@@ -141,8 +141,9 @@ func (s *subscribers) remove(c *peerConn) {
 	delete(s.prefixes, c)
 }
 
-// publish sends a publication along the connection, or counts it as dropped if there is no room. After the first one, all are dropped until
-// the count was sent, so that it arrives exactly where publications are missing.
+// publish sends a publication along the connection, or counts it as dropped if there is no room.
+// After the first drop, all publications are dropped until the count has been sent, so that the
+// count arrives exactly where publications are missing.
 func (c *peerConn) publish(p Packet) (sent bool) {
 	for n := c.dropped.Load(); n > 0; n = c.dropped.Load() {
 		if c.dropped.CompareAndSwap(n, n+1) {

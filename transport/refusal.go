@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A node refuses the prefixes, offers and watches of a connection beyond Limits.Prefixes, and keeps
-// nothing of them. Their sender retries: see retryPrefixes, keepOffering and directory.sweep.
+// A node refuses the prefixes, offers and watches of a connection beyond Limits.Prefixes, and does
+// not remember them. The sender retries: see retryPrefixes, keepOffering and directory.sweep.
 
 const (
 	// prefixRetryDelay is the pause before unconfirmed prefixes are announced again.
@@ -19,7 +19,7 @@ const (
 
 var errPrefixLimit = errors.New("kith: Limits.Prefixes is reached")
 
-// limitedItems names what packets of a kind add to a connection.
+// limitedItems returns the word that warnings use for the items that packets of this kind add.
 func limitedItems(k kind) string {
 	switch k {
 	case kindSubscribe, kindPlainSubscribe:
@@ -30,7 +30,7 @@ func limitedItems(k kind) string {
 	return "called subjects"
 }
 
-// warn logs a warning about the connection, unless there has been one lately.
+// warn logs a warning about the connection, unless it has logged a warning within warnInterval.
 func (c *peerConn) warn(message string, attributes ...any) {
 	now, next := c.m.uptime(), c.nextWarning.Load()
 	if int64(now) >= next && c.nextWarning.CompareAndSwap(next, int64(now+warnInterval)) {
@@ -41,12 +41,12 @@ func (c *peerConn) warn(message string, attributes ...any) {
 // reportLimit reports that this node has refused a packet with errPrefixLimit.
 func (c *peerConn) reportLimit(h head) {
 	c.warn("a connection exceeds Limits.Prefixes", "refused", limitedItems(h.kind), "limit", c.m.config.Limits.Prefixes)
-	if isSubscribe := h.kind == kindSubscribe || h.kind == kindPlainSubscribe; !isSubscribe || c.takesRelayed.Load() { // clients know no kindRefused
+	if isSubscribe := h.kind == kindSubscribe || h.kind == kindPlainSubscribe; !isSubscribe || c.takesRelayed.Load() { // clients do not understand kindRefused
 		c.sendFromReceiver(packet{kind: kindRefused, id: h.id, value: uint32(h.kind)})
 	}
 }
 
-// takeRefusal takes a kindRefused.
+// takeRefusal handles a kindRefused packet.
 func (c *peerConn) takeRefusal(h head) {
 	c.warn("this node exceeds a peer's Limits.Prefixes", "refused", limitedItems(kind(h.value)))
 
@@ -61,7 +61,8 @@ func (c *peerConn) takeRefusal(h head) {
 	}
 }
 
-// takeRefusal reports the first refusal of a prefix by a peer to its subscriptions.
+// takeRefusal tells the subscriptions of a prefix that a peer has refused the prefix. It reports
+// only the first refusal.
 func (t *subscriptions) takeRefusal(c *peerConn, id uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -114,7 +115,7 @@ func (t *subscriptions) madeRoomLocked(c *peerConn) {
 }
 
 // retryPrefixes announces the unconfirmed prefixes up to an ID again, the oldest first. It returns
-// the ID for the next retry, if one is needed.
+// the ID for the next retry, and whether another retry is needed.
 func (t *subscriptions) retryPrefixes(c *peerConn, upTo uint64) (next uint64, again bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

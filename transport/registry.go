@@ -7,7 +7,7 @@ import (
 )
 
 // batchDelay is the pause after a hub has reported changes to a node. The first change is reported
-// at once; those of a fleet that starts or stops are reported in batches.
+// at once. The many changes of a fleet that starts or stops are reported in batches.
 const batchDelay = 10 * time.Millisecond
 
 var errNotPeer = errors.New("kith: packet kind not allowed for clients")
@@ -34,7 +34,7 @@ type watch struct {
 	subject string
 }
 
-// partner is what the registry has for one accepted connection.
+// partner is the registry's state for one accepted connection.
 type partner struct {
 	offered  map[string]struct{} // subjects
 	watches  map[uint64]*watch
@@ -48,12 +48,12 @@ func (r *registry) init() {
 	r.partners = map[*peerConn]*partner{}
 }
 
-// partnerLocked returns the partner of a connection, which it adds if necessary.
+// partnerLocked returns the partner of a connection, and creates the partner if necessary.
 func (r *registry) partnerLocked(c *peerConn) (*partner, error) {
 	switch {
 	case c.remote.Name == "":
 		return nil, errNotPeer
-	case c.isClosed(): // connClosed is called after that
+	case c.isClosed(): // connClosed runs only after c is marked as closed
 		return nil, ErrUnreachable
 	case r.partners[c] == nil:
 		r.partners[c] = &partner{offered: map[string]struct{}{}, watches: map[uint64]*watch{}}
@@ -61,7 +61,7 @@ func (r *registry) partnerLocked(c *peerConn) (*partner, error) {
 	return r.partners[c], nil
 }
 
-// offer takes a kindOffer.
+// offer handles a kindOffer packet.
 func (r *registry) offer(c *peerConn, h head) error {
 	changes, err := parseChanges(h)
 	if err != nil {
@@ -75,7 +75,7 @@ func (r *registry) offer(c *peerConn, h head) error {
 		return err
 	}
 
-	for subject, change := range changes { // first, because they make room
+	for subject, change := range changes { // apply removals first, because they make room
 		if change.removed {
 			delete(p.offered, subject)
 			r.changeLocked(c, subject, change)
@@ -96,7 +96,7 @@ func (r *registry) offer(c *peerConn, h head) error {
 	return err
 }
 
-// changeLocked records a change of a node's handler, and has it reported to the watchers.
+// changeLocked records a change of a node's handler, and schedules a report to the watchers.
 func (r *registry) changeLocked(c *peerConn, subject string, change priorityChange) {
 	node, offers := c.remote.Name, r.offers[subject]
 	if current, ok := offers[node]; ok && current.conn.serial > c.serial {
@@ -119,7 +119,7 @@ func (r *registry) changeLocked(c *peerConn, subject string, change priorityChan
 	}
 }
 
-// watch takes a kindWatch. The first report has all handlers of the subject.
+// watch handles a kindWatch packet. The first report has all handlers of the subject.
 func (r *registry) watch(c *peerConn, h head) error {
 	w := &watch{conn: c, id: h.id, subject: string(h.subject)}
 
@@ -150,7 +150,7 @@ func (r *registry) watch(c *peerConn, h head) error {
 	return nil
 }
 
-// unwatch takes a kindUnwatch.
+// unwatch handles a kindUnwatch packet.
 func (r *registry) unwatch(c *peerConn, id uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -185,8 +185,8 @@ func (r *registry) connClosed(c *peerConn) {
 	}
 }
 
-// unsentLocked returns the changes of the next report to a watch, and has that sent. A slow node
-// gets only the latest change of each handler.
+// unsentLocked returns the changes for the next report to a watch, and schedules that report. A slow
+// node gets only the latest change of each handler.
 func (r *registry) unsentLocked(w *watch) priorityChanges {
 	p := r.partners[w.conn]
 	if p.unsent == nil {

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// In a fleet, every node subscribes at all hubs, and a node that is not a hub sends each
-// publication to one of them. So a subscriber gets it once, and needs no connection to its
-// publisher. Where publications may be missing, a kindGap takes their place. Subscribers that are
-// not connected to that hub learn of the gap as carrier.go describes.
+// In a fleet, every node subscribes at all hubs, and a node that is not a hub sends each publication
+// to one hub. So a subscriber gets each publication once, and needs no connection to its publisher.
+// Where publications may be missing, a kindGap takes their place. Subscribers that are not connected
+// to that hub learn of the gap as carrier.go describes.
 
 const (
 	// publisherHeader is the name of the first header of kindRelay.
@@ -20,11 +20,11 @@ const (
 	// maxTransit is how long before the end of a connection a publication may have been sent and
 	// still be lost.
 	maxTransit = time.Minute
-	// heldOverhead is about what a waiting publication takes besides its bytes.
+	// heldOverhead is about the memory that a waiting publication needs in addition to its bytes.
 	heldOverhead = 64
 )
 
-// relayHead turns the head of a kindPublish into that of a kindRelay.
+// relayHead turns the head of a kindPublish into the head of a kindRelay.
 func relayHead(publish []byte, publisher string) ([]byte, error) {
 	headers := fixedHead + int(binary.BigEndian.Uint16(publish[fixedHead-2:]))
 
@@ -40,14 +40,15 @@ func relayHead(publish []byte, publisher string) ([]byte, error) {
 	return head, nil
 }
 
-// gapPacket reports that a number of publications are missing; 0 means an unknown number.
+// gapPacket returns a packet that reports that a number of publications are missing; 0 means an
+// unknown number.
 func gapPacket(publisher string, lost uint64) Packet {
 	head, _ := packet{kind: kindGap, id: lost, subject: publisher}.appendHead(nil) // it has no headers
 	return Packet{Head: head}
 }
 
-// receiveRelayed takes a kindRelay or kindGap: from a hub on a dialed connection, and from its
-// publisher on an accepted one.
+// receiveRelayed handles a kindRelay or kindGap packet. On a dialed connection, the packet comes
+// from a hub. On an accepted connection, it comes from the publisher.
 func (c *peerConn) receiveRelayed(h head, rawHead, body []byte) error {
 	publisher := h.subject
 	if h.kind == kindRelay {
@@ -76,7 +77,7 @@ func (c *peerConn) receiveRelayed(h head, rawHead, body []byte) error {
 }
 
 // forward passes a packet on to the subscribers that are nodes, other than its publisher. It does
-// not wait for slow ones.
+// not wait for slow subscribers.
 func forward(subscribers []*peerConn, publisher string, p Packet) {
 	for _, c := range subscribers {
 		if c.takesRelayed.Load() && c.remote.Name != publisher {
@@ -92,18 +93,18 @@ func (m *Messenger) forwardGap(publisher string, lost uint64) {
 }
 
 // relay sends the publications of a node that is not a regular hub. It stays with one hub, which
-// keeps them in order. For a stand-in, that may be the node itself.
+// keeps the publications in order. If this node is a stand-in, that hub may be this node itself.
 type relay struct {
 	m *Messenger
 
 	mu        sync.Mutex
 	hub       *peerConn // nil if none is chosen
 	standIn   bool      // hub was chosen as a stand-in
-	lastSent  time.Time // to hub; zero if nothing was
+	lastSent  time.Time // when something was last sent to hub; zero if never
 	broken    bool      // publications before the held ones may be lost
 	held      fifo[heldPacket]
 	heldBytes int
-	dropped   uint64 // publications after the held ones
+	dropped   uint64 // publications that were dropped after the held ones
 	flushing  bool   // a goroutine runs flush
 }
 
@@ -133,7 +134,7 @@ func (r *relay) send(p Packet) bool {
 	return true
 }
 
-// chooseHubLocked reports whether there is a connection to a hub.
+// chooseHubLocked keeps or replaces r.hub, and reports whether there is a connection to a hub.
 func (r *relay) chooseHubLocked() bool {
 	layout := r.m.layout.Load()
 	if r.hub != nil && !r.hub.isClosed() && layout.mayRelayThrough(r.hub.peer) {
@@ -145,8 +146,9 @@ func (r *relay) chooseHubLocked() bool {
 	return r.hub != nil
 }
 
-// leaveHubLocked gives up the hub. What was sent to it lately may be lost or overtaken. A stand-in
-// may never have reached the subscribers that do not regard it as a hub, however long ago that was.
+// leaveHubLocked gives up the hub, and notes a gap if publications may be lost or reordered. That is
+// so if any were sent within maxTransit. For a stand-in, it is so if any were ever sent, because the
+// stand-in may not have reached the subscribers that do not regard it as a hub.
 func (r *relay) leaveHubLocked() {
 	if !r.lastSent.IsZero() && (r.standIn || time.Since(r.lastSent) < maxTransit) {
 		r.broken = true
@@ -157,7 +159,7 @@ func (r *relay) leaveHubLocked() {
 // isBehindLocked reports whether something must be sent before the next publication.
 func (r *relay) isBehindLocked() bool { return r.broken || r.held.len() > 0 || r.dropped > 0 }
 
-// sendLocked reports whether the connection to the hub has accepted p.
+// sendLocked sends p to the hub, and reports whether the connection has accepted it.
 func (r *relay) sendLocked(p Packet) bool {
 	if r.hub.sendPublished(p) != nil {
 		return false
@@ -171,7 +173,8 @@ func (r *relay) holdLocked(p Packet) {
 	r.heldBytes += p.Size() + heldOverhead
 }
 
-// holdGapLocked puts the number of dropped publications where they are missing.
+// holdGapLocked queues a gap packet with the number of dropped publications, at the point where they
+// are missing.
 func (r *relay) holdGapLocked() {
 	if r.dropped > 0 {
 		r.holdLocked(gapPacket(r.m.self.Name, r.dropped))
@@ -198,7 +201,8 @@ func (r *relay) wakeLocked() {
 	}
 }
 
-// connClosed reports the publications that may be lost with a connection, at either of its ends.
+// connClosed reports a gap for the publications that may have been lost with a connection. It runs
+// both on the hub and on the publisher.
 func (r *relay) connClosed(c *peerConn) {
 	if c.hasRelayed.Load() {
 		r.m.forwardGap(c.remote.Name, 0)
@@ -212,7 +216,7 @@ func (r *relay) connClosed(c *peerConn) {
 	}
 }
 
-// flush sends what is held, as soon as a hub has room for it.
+// flush sends the held packets, as soon as a hub has room for it.
 func (r *relay) flush() {
 	var wait retryDelay
 	for !r.catchUp() {
@@ -229,7 +233,7 @@ func (r *relay) catchUp() (done bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if r.m.layout.Load().isRegularHub { // it has become one, and its subscribers have not connected yet
+	if r.m.layout.Load().isRegularHub { // this node has become a regular hub, and its subscribers have not connected yet
 		r.held, r.heldBytes, r.dropped, r.broken, r.flushing = fifo[heldPacket]{}, 0, 0, false, false
 		r.m.forwardGap(r.m.self.Name, 0)
 		return true
@@ -241,7 +245,7 @@ func (r *relay) catchUp() (done bool) {
 		r.broken = true
 	}
 	if !r.chooseHubLocked() {
-		r.flushing = r.held.len() > 0 // a gap alone waits for wake
+		r.flushing = r.held.len() > 0 // if only a gap is left, the next call of wake sends it
 		return !r.flushing
 	}
 

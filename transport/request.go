@@ -24,7 +24,8 @@ func (m *Messenger) Request(ctx context.Context, peer, subject string, body []by
 	return reply, requestError(peer, subject, err)
 }
 
-// requestError returns err as the error of a request. It describes the request only if there is an error.
+// requestError returns err as the error of a request. It builds the description of the request only
+// if err is not nil.
 func requestError(peer, subject string, err error) error {
 	if err == nil {
 		return nil
@@ -108,8 +109,8 @@ func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message,
 	return Message{Peer: peer, Subject: request.Subject, Header: a.header, Body: a.body}, nil
 }
 
-// checkMessage returns an error if this node exchanges no messages, or if the subject or the
-// size of this one is invalid.
+// checkMessage returns an error if this node exchanges no messages, or if the subject or the size of
+// the message is invalid.
 func (m *Messenger) checkMessage(msg Message) error {
 	if err := m.checkEnabled(); err != nil {
 		return err
@@ -180,8 +181,8 @@ func timeLeft(ctx context.Context) (uint32, error) {
 	return uint32(min(max(left, 1), math.MaxUint32)), nil
 }
 
-// notSent returns the error of a call for which nothing was sent. A connection that has
-// ended, for whatever reason, is ErrUnreachable: the caller may use the next one.
+// notSent returns the error of a call for which nothing was sent. If the connection has ended, for
+// whatever reason, the error is ErrUnreachable, so that the caller may use the next connection.
 func notSent(err error) error {
 	switch {
 	case errors.Is(err, ErrFull):

@@ -12,11 +12,12 @@ import (
 // errEnough is the cause with which RequestAll cancels requests that are no longer needed.
 var errEnough = errors.New("kith: enough peers have replied")
 
-// RequestAll sends a request to all listed peers and this node, or to the nodes given with To. It yields one element
-// for each node, in the order of arrival: a reply, or an error as Request returns it. Message.Peer is set in both
-// cases. Peers without a connection yield ErrUnreachable at once, as with FailFast. With First(n) the sequence ends
-// after the n-th reply. When it ends, or the loop is left, the remaining requests are canceled; their handlers may
-// have run. Each loop over the sequence sends new requests.
+// RequestAll sends a request to all listed peers and this node, or to the nodes given with To. It
+// yields one element for each node, in the order of arrival: a reply, or an error as Request returns
+// it. Message.Peer is set in both cases. Peers without a connection yield ErrUnreachable at once, as
+// with FailFast. With First(n) the sequence ends after the n-th reply. When the sequence ends, or
+// you leave the loop, the remaining requests are canceled; their handlers may have run. Each loop
+// over the sequence sends new requests.
 func (m *Messenger) RequestAll(ctx context.Context, subject string, body []byte, opts ...CallOption) iter.Seq2[Message, error] {
 	o := applyOptions(opts)
 	body, o.header, o.to = bytes.Clone(body), maps.Clone(o.header), slices.Clone(o.to) // the loop reads them later

@@ -14,19 +14,19 @@ type Route struct {
 	// Gone means that the peer is known not to run. If it is dialed on demand, its state is Down
 	// instead of Idle, so that calls with FailFast do not wait for an attempt to connect.
 	Gone bool
-	// StandIn marks a hub that other nodes may not regard as one, because this node has chosen it
+	// StandIn marks a hub that other nodes may not regard as a hub, because this node has chosen it
 	// in place of a hub that seems to be gone. Publications go through a stand-in, which may be this
 	// node itself, only while no other hub is connected. It has no effect with OnDemand.
 	StandIn bool
 }
 
 // SetRoutes is SetPeers for a fleet, in which only a few nodes, the hubs, have a connection from
-// every node. They tell callers which nodes handle a subject, and pass on the publications of the
-// others. Requests and streams always go directly to their receivers.
+// every node. The hubs tell callers which nodes handle a subject, and pass on the publications of
+// the other nodes. Requests and streams always go directly to their receivers.
 //
-// All nodes should name the same hubs in the same order: a node publishes through the first one
-// that it is connected to. Subscribers that name other hubs get a LagError for what they miss, as
-// soon as they have one hub in common with the node that has passed it on.
+// All nodes should name the same hubs in the same order: a node publishes through the first hub that
+// it is connected to. Subscribers that name other hubs get a LagError for the publications that they
+// miss, as soon as they share one hub with the node that has passed those publications on.
 //
 // This node is a hub unless the list has its name with OnDemand. Without any OnDemand or StandIn,
 // SetRoutes is SetPeers. It does not block.
@@ -68,7 +68,8 @@ func (m *Messenger) SetRoutes(routes []Route) {
 	m.changeLayout(before, next)
 }
 
-// withoutRepetitions returns one route for each name: the last one, in the place of the first.
+// withoutRepetitions returns one route for each name. If a name is repeated, its last route is kept,
+// at the position of its first.
 func withoutRepetitions(routes []Route) []Route {
 	index := make(map[string]int, len(routes))
 	unique := make([]Route, 0, len(routes))
@@ -100,7 +101,7 @@ func (m *Messenger) unlistAllBut(routes []Route) {
 	m.departed.trim(m, unlisted)
 }
 
-// tellEngine passes on the peers, and the names of those that the engine must begin to dial.
+// tellEngine passes on the peers, and the names of the peers that the engine must begin to dial.
 func (m *Messenger) tellEngine(addresses []Address, dial []string) {
 	if m.config.Disabled != nil {
 		for _, a := range addresses {
@@ -119,7 +120,7 @@ func (m *Messenger) tellEngine(addresses []Address, dial []string) {
 }
 
 // changeLayout moves the announcements to new hubs. The connection to a former hub keeps carrying
-// them until it is idle: other nodes may not have noticed the change yet.
+// announcements until it is idle, because other nodes may not have noticed the change yet.
 func (m *Messenger) changeLayout(before, next *layout) {
 	for _, p := range next.hubs {
 		if c := p.conn.Load(); c != nil {

@@ -5,8 +5,9 @@ import "time"
 // scheduler decides which calls of a handler run, wait or are refused. It is not safe for concurrent
 // use.
 //
-// Calls are divided into lanes, and keep their order within one; see [scheduler.take] for callers that
-// give up. With several lanes, none can take all handlers or the whole queue; see [scheduler.hasRoom].
+// Calls are divided into lanes, and keep their order within a lane; see [scheduler.take] for callers
+// that give up. With several lanes, no lane can take all handlers or the whole queue; see
+// [scheduler.hasRoom].
 type scheduler struct {
 	concurrency, queue int
 	running, waiting   int  // calls of all lanes
@@ -16,14 +17,16 @@ type scheduler struct {
 	turns fifo[*lane] // the lanes in which calls wait
 }
 
-// laneShare is how many times the free places one lane may use.
+// laneShare limits a lane to that multiple of the free capacity; see hasRoom.
 const laneShare = 3
 
-// hasRoom reports whether a lane that uses own of the places may take another one, while so many are
-// free. The last place is for a lane that has none.
+// hasRoom reports whether a lane may take one more unit of a capacity: the handler's concurrency or
+// its queue. The argument own is the number of units that the lane uses, and free is the number of
+// unused units. The last unit is reserved for a lane that uses none.
 //
-// So one busy lane gets about three quarters, and each further one leaves less, but still some for
-// the others. This is the dynamic threshold with which switches share buffers among ports.
+// So one busy lane gets about three quarters of the capacity. Each further busy lane leaves less
+// free, but always some. This is the dynamic threshold with which switches share buffers among
+// ports.
 func (s *scheduler) hasRoom(own, free int) bool {
 	return free > 0 && (own == 0 || len(s.lanes) == 1 || own < laneShare*(free-1))
 }
@@ -43,7 +46,7 @@ func (s *scheduler) begin(c *call) bool {
 	return true
 }
 
-// enqueue reports whether there is room for a call to wait.
+// enqueue queues a call. It returns false if there is no room.
 func (s *scheduler) enqueue(c *call) bool {
 	if !s.mayWait(c.lane) {
 		return false
@@ -57,7 +60,7 @@ func (s *scheduler) enqueue(c *call) bool {
 	return true
 }
 
-// finish frees the place of a call that has run.
+// finish releases the capacity of a call that has run.
 func (s *scheduler) finish(c *call) {
 	s.running--
 	c.lane.running--
@@ -79,13 +82,13 @@ func (s *scheduler) take(l *lane) *call {
 	}
 }
 
-// next returns a waiting call that runs now, nil if there is none. The lanes take turns.
+// next returns a waiting call that may run now, nil if there is none. The lanes take turns.
 func (s *scheduler) next() *call {
 	if s.running >= s.concurrency {
 		return nil
 	}
 
-	// Only lanes with running calls are passed over, so at most as many as there are handlers.
+	// The loop skips only lanes with running calls, so it skips at most s.concurrency lanes.
 	for range s.turns.len() {
 		l, _ := s.turns.pop()
 		if !s.mayRun(l) {

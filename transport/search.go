@@ -13,7 +13,7 @@ import (
 const (
 	// searchTime is how long a call waits for handlers that this node may not know yet.
 	searchTime = time.Second
-	// offerTime is how long the news of a handler may take between nodes that are connected.
+	// offerTime is how long a connected node may take to learn of a new handler.
 	offerTime = 100 * time.Millisecond
 	// nextDialAfter is how long a call waits for a connection before it dials another node.
 	nextDialAfter = 50 * time.Millisecond
@@ -28,7 +28,7 @@ type search struct {
 	m       *Messenger
 	subject string
 	options callOptions
-	begun   time.Duration // uptime
+	begun   time.Duration // uptime at which the call began
 	asked   []string
 }
 
@@ -65,9 +65,9 @@ func (s searchState) step() searchStep {
 	switch {
 	case s.hasCandidates && (!s.early || s.isRetry || overdue):
 		return stepAsk
-	case s.hasCandidates: // a better one may be reported
+	case s.hasCandidates: // a better candidate may be reported
 		return stepWait
-	case s.isRetry && s.awaited && s.waited <= offerTime: // this node has refused its first call
+	case s.isRetry && s.awaited && s.waited <= offerTime: // the first attempt was refused before the other nodes had reported
 		return stepWait
 	case s.isRetry, s.complete, overdue && !s.joining:
 		return stepGiveUp
@@ -114,7 +114,7 @@ func (s *search) next(ctx context.Context) (string, error) {
 	}
 }
 
-// waited returns the time since the call began, less what late nodes may have added to it.
+// waited returns the time since the call began, minus the delay that busy nodes may have caused.
 func (s *search) waited() time.Duration {
 	waited := s.m.uptime() - s.begun
 	if waited <= offerTime { // no rule applies yet
@@ -139,9 +139,9 @@ func (s *search) appendCandidates(all []candidate) ([]candidate, findings) {
 
 func (s *search) hasAsked(peer string) bool { return slices.Contains(s.asked, peer) }
 
-// connectToBest returns the best candidate that is connected, among those of the lowest priority.
-// If there is none, it dials one, waits a moment and returns "". So a node that does not answer
-// delays no call for long, as long as there is another one.
+// connectToBest returns the best candidate that is connected, among the candidates with the lowest
+// priority. If none is connected, it dials one, waits a moment and returns "". So a node that does
+// not answer delays no call for long, as long as there is another candidate.
 func (s *search) connectToBest(ctx context.Context, all []candidate) string {
 	all = withLowestPriority(all)
 	if s.options.nearest && s.m.config.RTT != nil {

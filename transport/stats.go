@@ -9,7 +9,7 @@ import (
 
 // Stats holds counters since the messenger started.
 type Stats struct {
-	Peers    []PeerStats    // listed peers, and 64 other names that were listed or looked up last, by name
+	Peers    []PeerStats    // by name: the listed peers, and the 64 unlisted peers that were listed or looked up last
 	Subjects []SubjectStats // every subject that has a handler, by name
 	// Refused counts packets that were malformed or not allowed.
 	Refused uint64
@@ -23,8 +23,8 @@ type PeerStats struct {
 	PeerStatus
 	// InFlight is the number of requests that wait for replies from the peer.
 	InFlight int
-	// Requests counts those that had a reply, and Latency measures them from call to
-	// reply. Failed counts those that ended with an error.
+	// Requests counts the requests that had a reply, and Latency measures them from call to reply.
+	// Failed counts the requests that ended with an error.
 	Requests, Failed uint64
 	Latency          Latency
 	// Packets and bytes as passed to and from the engine.
@@ -37,7 +37,7 @@ type SubjectStats struct {
 	Subject string `json:"subject"`
 	// Stream reports whether the handler serves streams.
 	Stream bool `json:"stream,omitempty"`
-	// Priority is the one given to Handle; see Messenger.Call.
+	// Priority is the priority given to Handle; see Messenger.Call.
 	Priority int `json:"priority"`
 	// Running is the number of calls in progress, and Waiting the number of queued calls.
 	Running int `json:"running"`
@@ -61,8 +61,9 @@ type Latency struct {
 	below [12]uint64 // see Below
 }
 
-// Below yields bounds from 16 µs to 69 s, each four times the last one, and how many durations were below each. It
-// is for histograms of this node's own statistics: other nodes do not report it.
+// Below yields bounds from 16 µs to 69 s, each four times the last one, and how many durations were
+// below each. Use it for histograms of this node's own statistics. The statistics from other nodes
+// do not have these counts.
 func (l Latency) Below() iter.Seq2[time.Duration, uint64] {
 	return func(yield func(time.Duration, uint64) bool) {
 		for i, n := range l.below {
@@ -73,7 +74,7 @@ func (l Latency) Below() iter.Seq2[time.Duration, uint64] {
 	}
 }
 
-// bound returns the duration that Latency.below[i] is about. A bucket begins there.
+// bound returns the upper bound of Latency.below[i]. It is also the start of a histogram bucket.
 func bound(i int) time.Duration { return 1 << (14 + 2*i) }
 
 // Stats returns the counters. Its cost grows with the number of handlers.
@@ -110,8 +111,8 @@ func (t *traffic) add(bytes int) {
 	t.bytes.Add(uint64(bytes))
 }
 
-// histogram counts durations from a microsecond to half an hour in four buckets per power
-// of two. Its buckets are allocated with the first one, since most subjects are idle.
+// histogram counts durations from a microsecond to half an hour in four buckets per power of two.
+// Its buckets are allocated with the first duration, since most subjects are idle.
 type histogram struct {
 	counts atomic.Pointer[[buckets]atomic.Uint64]
 	max    atomic.Int64

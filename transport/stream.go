@@ -20,9 +20,10 @@ var errFlooded = errors.New("kith: the other side of the stream exceeded its cre
 // Stream is a bidirectional stream of bytes to one peer. Bytes arrive in order; an error means that some may be
 // missing. Each side can end its own direction with CloseWrite and continue to read. It is a [net.Conn].
 //
-// Writes block while the other side has Limits.StreamWindow bytes to read, which bounds the memory of a stream on
-// both sides. When the connection ends both directions fail with ErrUnreachable, ErrPeerRestarted or ErrClosed; what
-// has arrived can still be read. The methods may be called by any number of goroutines; concurrent Writes do not mix.
+// Writes block while the other side has Limits.StreamWindow unread bytes, which bounds the memory of
+// a stream on both sides. When the connection ends both directions fail with ErrUnreachable,
+// ErrPeerRestarted or ErrClosed; what has arrived can still be read. The methods may be called by
+// any number of goroutines; concurrent Writes do not mix.
 type Stream struct {
 	conn    *peerConn
 	id      uint64
@@ -36,7 +37,7 @@ type Stream struct {
 	err      error     // both directions have failed
 
 	inbox        bytes.Buffer
-	window       int           // the most that may wait in inbox
+	window       int           // the most bytes that may wait in inbox
 	granted      time.Duration // uptime of the last grant
 	allowed      int           // bytes that the other side may still send
 	consumed     int           // bytes that were read but not granted again yet
@@ -103,7 +104,7 @@ func (s *Stream) Read(p []byte) (n int, err error) {
 		s.allowed += grant
 	}
 	s.mu.Unlock()
-	if grant > 0 { // the other side may be waiting for it
+	if grant > 0 { // the other side may be waiting for the credit
 		_ = s.conn.sendWaiting(nil, packet{kind: kindCredit, id: s.id, value: uint32(grant)})
 	}
 	return n, err
@@ -124,7 +125,7 @@ func (s *Stream) Write(p []byte) (written int, err error) {
 	s.writing = true
 	defer s.doneWritingLocked()
 	if s.carriesHTTP() && !s.conn.remote.Dialed {
-		defer s.conn.unflushed.note(s.conn.m) // it is a reply
+		defer s.conn.unflushed.note(s.conn.m) // the data is a reply, so Drain waits for it
 	}
 	var wait retryDelay
 	for {
@@ -282,7 +283,7 @@ func (s *Stream) receive(h head, body []byte) error {
 		s.allowed -= len(body)
 		switch {
 		case s.readClosed || s.err != nil:
-		case s.carriesHTTP() && s.inbox.Len() == 0: // it has kept no buffer
+		case s.carriesHTTP() && s.inbox.Len() == 0: // the stream has kept no buffer
 			s.inbox = *bytes.NewBuffer(body[:len(body):len(body)])
 		default:
 			s.inbox.Write(body)

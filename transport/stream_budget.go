@@ -9,13 +9,13 @@ import (
 	"github.com/kith-go/kith/internal/net/httpstream"
 )
 
-// The streams of package forward are many, and most are idle. So they do not count towards
-// Limits.Streams, and begin with a small window. It grows up to Limits.StreamWindow while the reader
-// is fast, from a budget that all of them share.
+// Package forward opens many streams, and most are idle. So they do not count towards
+// Limits.Streams, and begin with a small window. The window grows up to Limits.StreamWindow while
+// the reader is fast, from a budget that all of them share.
 const (
 	firstHTTPWindow = 32 << 10
 	httpGrowth      = 64 * mebi
-	// fastReader is the time in which a fast reader takes half of its window.
+	// A reader counts as fast if it reads half of its window within fastReader.
 	fastReader = 500 * time.Millisecond
 )
 
@@ -46,7 +46,7 @@ func (m *Messenger) tooManyStreams() string {
 	return fmt.Sprintf("too many streams on this connection (Limits.Streams is %d on %s)", m.config.Limits.Streams, m.self.Name)
 }
 
-// unregisterLocked undoes register, and returns what the window has taken from the budget.
+// unregisterLocked undoes register, and gives the window's growth back to the budget.
 func (s *Stream) unregisterLocked() {
 	if !s.carriesHTTP() {
 		s.conn.streams.remove(s.id)

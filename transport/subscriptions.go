@@ -2,8 +2,8 @@ package transport
 
 import "sync"
 
-// subscriptions are those of this node. Their prefixes are announced to every hub along
-// the connection that this node dialed.
+// subscriptions holds this node's subscriptions. Their prefixes are announced to every hub along the
+// connection that this node dialed.
 type subscriptions struct {
 	m *Messenger
 
@@ -12,12 +12,12 @@ type subscriptions struct {
 	index   prefixIndex[*Subscription]
 	sockets map[string]int         // how many SUB sockets have each prefix
 	conns   map[*peerConn]struct{} // dialed and open
-	rounds  map[string]int         // the last one reported of each carrier
+	rounds  map[string]int         // the last reported round of each carrier
 	changed chan struct{}          // closed and replaced when Ready may succeed or fail now
 }
 
-// announcements are the prefixes that one peer was sent. They follow the present state of
-// the subscriptions, not their history. Guarded by subscriptions.mu.
+// announcements are the prefixes that this node has sent to one peer. They follow the present state
+// of the subscriptions, not their history. Guarded by subscriptions.mu.
 type announcements struct {
 	dirty       map[string]struct{} // prefixes that may have to be announced or withdrawn
 	queue       fifo[string]        // the dirty prefixes, in the order of their changes
@@ -161,7 +161,7 @@ func (t *subscriptions) connOpened(c *peerConn) {
 }
 
 // ready reports whether all hubs that are up or connecting, and this node, know of a subscription.
-// If not, changed is closed when that may be different.
+// If not, changed is closed when the answer may have changed.
 func (t *subscriptions) ready(s *Subscription) (ready bool, changed <-chan struct{}, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -188,7 +188,8 @@ func (t *subscriptions) notifyLocked() {
 	t.changed = make(chan struct{})
 }
 
-// topicOf returns the topic of a publication. Most have the same one as the last: it is not allocated again.
+// topicOf returns the topic of a publication. Most publications have the same topic as the previous
+// publication, so topicOf reuses that string instead of allocating.
 func (c *peerConn) topicOf(h head) string {
 	if last := c.lastTopic.Load(); last != nil && *last == string(h.subject) {
 		return *last
@@ -210,7 +211,7 @@ func (t *subscriptions) deliver(c *peerConn, publisher string, h head, body []by
 	matching := t.index.match(buffer[:0], topic)
 	t.mu.RUnlock()
 	d := delivery{message: Message{Peer: publisher, Subject: topic, Header: h.header(), Body: body}}
-	var forSockets []byte // a head
+	var forSockets []byte // the head in the form that SUB sockets expect
 	for _, s := range matching {
 		switch {
 		case s.socket != nil:

@@ -1,16 +1,18 @@
 package transport
 
-// subSocket is the subscriptions of a ZeroMQ SUB socket. This node subscribes in its place, so the
-// socket gets the publications of the whole cluster. It is guarded by subscriptions.mu.
+// subSocket holds the subscriptions of a ZeroMQ SUB socket. This node subscribes on the socket's
+// behalf, so the socket gets the publications of the whole cluster. It is guarded by
+// subscriptions.mu.
 type subSocket struct {
-	// entry is in the index under each prefix, so a publication that matches several is sent once. It is
-	// closed from the start: publications go straight to the connection, and it keeps no LagErrors.
+	// entry represents the socket in the index. All prefixes share it, so a publication that matches
+	// several prefixes is sent once. The entry is closed from the start, because it queues nothing:
+	// publications go straight to the connection, and LagErrors are dropped.
 	entry    *Subscription
 	prefixes map[string]struct{}
 }
 
 // addSocket subscribes a SUB socket to a prefix. All sockets together get half of Limits.Prefixes,
-// because the peers count their prefixes together with the program's.
+// because the peers apply one limit to the sockets' prefixes and the program's prefixes.
 func (t *subscriptions) addSocket(c *peerConn, prefix string) error {
 	if err := checkSubject(prefix, true); err != nil {
 		return err
@@ -20,7 +22,7 @@ func (t *subscriptions) addSocket(c *peerConn, prefix string) error {
 	defer t.mu.Unlock()
 
 	s := &c.socket
-	if c.isClosed() { // socketClosed is called after that
+	if c.isClosed() { // socketClosed runs only after c is marked as closed
 		return ErrUnreachable
 	}
 	if _, known := s.prefixes[prefix]; known {

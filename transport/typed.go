@@ -9,19 +9,19 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// ErrEncoding means that a typed call cannot encode its request, and nothing was sent, or cannot
-// decode the reply, and the handler has run.
+// ErrEncoding means that a typed call cannot encode its request or cannot decode the reply. In the
+// first case, nothing was sent. In the second case, the handler has run.
 var ErrEncoding = errors.New("kith: invalid JSON")
 
 // CodeBadRequest is the code of the *RemoteError with which a [TypedHandler] refuses a request that
-// it cannot decode. Its function has not run.
+// it cannot decode. The handler's function has not run.
 const CodeBadRequest = "bad request"
 
 // CallFunc sends a body to the handler that a name selects. For kith's Node.Call, the name is a
 // subject. For the method Call of a set of shards, it is a key.
 type CallFunc func(ctx context.Context, name string, body []byte, opts ...CallOption) (Message, error)
 
-// RequestFunc sends a body to the handler of a peer. kith's Node.Request is one.
+// RequestFunc sends a body to the handler of a peer. kith's Node.Request is a RequestFunc.
 type RequestFunc func(ctx context.Context, peer, subject string, body []byte, opts ...CallOption) (Message, error)
 
 // TypedHandler returns a handler that decodes each request from JSON, calls fn, and encodes the

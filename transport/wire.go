@@ -60,8 +60,8 @@ const (
 	kindRefused // id, value = the kind of a packet that exceeds Limits.Prefixes
 )
 
-// Package peering makes these packets of the messages of plain sockets; see plain.go. They are never
-// on the wire, where a client's head cannot begin with such a byte.
+// Package peering converts the messages of plain sockets into these packets; see plain.go. These
+// kinds never appear on the wire, where a client's head cannot begin with such a byte.
 const (
 	kindPlainRequest     kind = 32 + iota // as kindRequest, with a time limit; header = node, leader or shard
 	kindPlainSubscribe                    // subject = prefix

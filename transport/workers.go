@@ -78,7 +78,7 @@ func (p *workerPool) next(wake chan struct{}, arrived bool) *call {
 	}
 }
 
-// close ends idle workers now and the others after their calls.
+// close ends idle workers now and busy workers after their calls.
 func (p *workerPool) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,7 +32,7 @@ type Network struct {
 	rand      *rand.Rand
 	listeners map[string]*Engine // by endpoint
 	cuts      map[[2]string]bool
-	groups    map[string]int // of a partition, by node; 0 for nodes that are in none
+	groups    map[string]int // each node's group in a partition; 0 for nodes in no group
 	changed   chan struct{}  // closed and replaced when a fault begins or ends
 }
 
@@ -152,7 +152,7 @@ func (n *Network) Break(a, b string) {
 	})
 }
 
-// path is the state of the network as one engine sees it, towards another.
+// path is the state of the network from one engine to another, as the first engine sees it.
 type path uint8
 
 const (
@@ -172,7 +172,8 @@ func (n *Network) pathLocked(at *Engine, name string, remote *Engine) path {
 	return working
 }
 
-// path also returns a channel that is closed when the state may be different.
+// path returns the state of the network between two engines, and a channel that is closed when that
+// state may have changed.
 func (n *Network) path(c *conn) (path, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -180,7 +181,7 @@ func (n *Network) path(c *conn) (path, <-chan struct{}) {
 }
 
 // find returns the engine that listens at an endpoint, for a node that connects to it. It returns an
-// error if the attempt has failed, and neither if the network is not working.
+// error if the attempt has failed, and neither an engine nor an error if the network is not working.
 func (n *Network) find(from *Engine, name, endpoint string) (*Engine, path, <-chan struct{}, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -213,7 +214,7 @@ func (n *Network) leave(e *Engine) {
 
 	switch {
 	case n.listeners[e.endpoint] != e:
-	case e.off: // a stand-in, so that the memory of the node can be freed
+	case e.off: // keep a placeholder, so that the memory of the node can be freed
 		n.listeners[e.endpoint] = &Engine{net: n, endpoint: e.endpoint, setup: transport.Setup{Self: e.setup.Self}, dead: true, off: true}
 	default:
 		delete(n.listeners, e.endpoint)

@@ -32,7 +32,7 @@ func (e *Engine) dialAny(ctx context.Context, to transport.Address) (c *conn, er
 	return c, err
 }
 
-// endpointsOf returns the endpoints that one with a host name stands for, at least one.
+// endpointsOf resolves the host name in an endpoint, and returns at least one endpoint.
 func (e *Engine) endpointsOf(ctx context.Context, endpoint string) ([]string, error) {
 	hostPort, isTCP := strings.CutPrefix(endpoint, "tcp://")
 	host, port, err := net.SplitHostPort(hostPort)

@@ -18,8 +18,8 @@ func discard(ended chan<- error) transport.StreamHandler {
 	}
 }
 
-// connectionLost reports whether err is that of a request whose connection broke, or whose
-// peer has restarted.
+// connectionLost reports whether err is the error of a request whose connection broke, or whose peer
+// has restarted.
 func connectionLost(err error) bool {
 	return (errors.Is(err, transport.ErrUnreachable) || errors.Is(err, transport.ErrPeerRestarted)) &&
 		outcome.Of(err) == outcome.Unknown
@@ -62,7 +62,7 @@ var faults = []test{
 		if !errors.Is(err, transport.ErrUnreachable) || outcome.Of(err) != outcome.NotDone {
 			c.Errorf("a new request: %v", err)
 		}
-		_ = n[1].Close() // stops only the goroutines: for the others the node is dead
+		_ = n[1].Close() // stops only the goroutines: for the other nodes, the node is dead
 		c.handle(c.run("bravo", transport.Config{}), "echo", echo)
 		c.eventually("the same handle works again", func() bool {
 			_, err := handle.Request(c.ctx(), "echo", nil)

@@ -15,11 +15,11 @@ import (
 )
 
 // World creates engines that can reach one another. It may also implement [Killer], [Stopper],
-// [Mover] and [Breaker]; tests that need more than it can do are skipped. Its methods must be safe
-// for concurrent use.
+// [Mover] and [Breaker]; tests that need more than the world can do are skipped. The world's methods
+// must be safe for concurrent use.
 type World interface {
-	// Engine returns a new engine for the named node, not started, that will listen at the
-	// node's address. The previous one, if any, is closed or killed.
+	// Engine returns a new engine for the named node, not started, that will listen at the node's
+	// address. The node's previous engine, if any, is closed or killed.
 	Engine(name string) transport.Engine
 	// Address returns where the node listens, or will listen.
 	Address(name string) transport.Address
@@ -93,7 +93,7 @@ type test struct {
 	run  func(*cluster)
 }
 
-// patience is how long a test waits for what must happen.
+// patience is how long a test waits for an expected event.
 const patience = 30 * time.Second
 
 // cluster is the nodes of one test.

@@ -69,7 +69,7 @@ func (d *dealer) connect() (err error) {
 	return d.socket.Connect("tcp://" + d.address)
 }
 
-// end closes the sockets, unless that has happened.
+// end closes the sockets, unless they are already closed.
 func (d *dealer) end(cause error) {
 	if d.closed {
 		return
@@ -106,7 +106,7 @@ func (d *dealer) watch() {
 	if err != nil {
 		return
 	}
-	d.receiveAll(math.MaxInt) // what arrived before the end
+	d.receiveAll(math.MaxInt) // deliver the messages that arrived before the end
 	_, open := d.session.Remote()
 	d.end(eventError(event, value))
 	if open {

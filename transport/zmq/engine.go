@@ -33,10 +33,10 @@ type Engine struct {
 	loop     *loop
 	endpoint string
 
-	// The loop's goroutine owns what follows.
+	// The loop's goroutine owns the fields below.
 	router *libzmq.Socket
 	routes map[string]*route // accepted connections, by routing ID
-	kept   int               // how many routes the last run of forgetIdleClients has left
+	kept   int               // how many routes remained after the last run of forgetIdleClients
 }
 
 // New returns an engine over libzmq, whose Start fails if libzmq was built without CURVE and there is a key.
@@ -150,9 +150,10 @@ func (e *Engine) Close() error {
 
 // configure sets the options of ROUTER and DEALER.
 //
-// libzmq 4.3 aborts the process ("Assertion failed: !_io_error", issues 3937, 4364 and 4767 there) when a
-// connection breaks on which it has stopped reading because RCVHWM was reached, and a ZMTP heartbeat is due.
-// So there is no RCVHWM: the window of package peering limits what peers send. And heartbeats are kith's own.
+// libzmq 4.3 aborts the process ("Assertion failed: !_io_error", issues 3937, 4364 and 4767 there)
+// if a connection breaks while a ZMTP heartbeat is due and libzmq has stopped reading because of
+// RCVHWM. So the sockets have no RCVHWM, and the window of package peering limits how much peers
+// send. The engine also uses kith's own heartbeats instead of ZMTP's.
 func configure(z *libzmq.Socket) error {
 	return errors.Join(
 		z.SetLinger(0),

@@ -19,15 +19,15 @@ type link struct {
 	socket  *libzmq.Socket
 	session *peering.Session
 	id      []byte            // the routing ID of an accepted connection
-	batch   []peering.Message // being sent
-	sent    int               // how many of batch
+	batch   []peering.Message // the messages that are being sent
+	sent    int               // how many messages of batch have been sent
 	closed  bool
 }
 
 // Wake implements peering.Link.
 func (l *link) Wake() { l.engine.loop.post(l.flush) }
 
-// flush sends what the session has.
+// flush sends the session's waiting messages.
 func (l *link) flush() {
 	for !l.closed {
 		if l.sent == len(l.batch) {
@@ -99,8 +99,8 @@ type route struct{ link }
 // Close implements peering.Link.
 func (r *route) Close() { r.engine.loop.post(func() { r.end(r.session.Cause()) }) }
 
-// end ends the session. A ROUTER cannot close the connection: what still arrives on it is refused, so that the
-// peer dials again.
+// end ends the session. A ROUTER cannot close the connection. Instead it refuses all further
+// messages on it, so that the peer dials again.
 func (r *route) end(cause error) {
 	if !r.closed {
 		r.closed = true
@@ -148,7 +148,7 @@ func (e *Engine) forgetIdleClients() {
 	e.kept = len(e.routes)
 }
 
-// minForgotten is the number of sessions below which idle clients keep theirs.
+// minForgotten is the number of sessions below which idle clients keep their sessions.
 const minForgotten = 64
 
 // accept creates the session for the first message of a connection.

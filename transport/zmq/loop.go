@@ -42,7 +42,7 @@ func newLoop(ctx *libzmq.Context) (l *loop, err error) {
 	return l, err
 }
 
-// open creates a socket and sets it up. It belongs to the loop.
+// open creates a socket and sets it up. Only the loop's goroutine may use the socket.
 func (l *loop) open(kind libzmq.Type, setUp ...func(*libzmq.Socket) error) (*libzmq.Socket, error) {
 	z, err := l.context.NewSocket(kind)
 	if err != nil {
@@ -57,7 +57,7 @@ func (l *loop) open(kind libzmq.Type, setUp ...func(*libzmq.Socket) error) (*lib
 	return z, nil
 }
 
-// handle calls f whenever the socket has something to receive; f receives everything.
+// handle calls f whenever the socket has something to receive; f must receive all waiting messages.
 func (l *loop) handle(z *libzmq.Socket, f func()) {
 	l.handlers[z] = f
 	l.poller.Add(z, libzmq.POLLIN)
@@ -102,8 +102,8 @@ func (l *loop) retry(f func()) { l.retries = append(l.retries, f) }
 
 func (l *loop) start() { go l.run() }
 
-// stop ends the goroutine, after what was posted before, and closes all sockets. It returns false if it was
-// called before.
+// stop ends the goroutine, once the functions posted earlier have run, and closes all sockets. It
+// returns false if it was called before.
 func (l *loop) stop() bool {
 	l.mu.Lock()
 	first := !l.stopping
@@ -127,13 +127,13 @@ func (l *loop) run() {
 		}
 		ready, err := l.poller.Poll(timeout)
 		if err != nil {
-			ready = nil // only after a bug: a closed socket
+			ready = nil // happens only if a bug has left a closed socket in the poller
 		}
 		l.mu.Lock()
 		l.waiting = false
 		l.mu.Unlock()
 		for _, r := range ready {
-			if f := l.handlers[r.Socket]; f != nil { // else closed by another handler
+			if f := l.handlers[r.Socket]; f != nil { // nil if another handler has closed the socket
 				f()
 			}
 		}

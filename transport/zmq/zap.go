@@ -26,8 +26,9 @@ func (e *Engine) authenticate(handler *libzmq.Socket) {
 	}
 }
 
-// answer decides about a request: version, request ID, domain, address, identity, mechanism and credentials,
-// which for CURVE are the public key. The user ID in the answer is that key, in hexadecimal.
+// answer accepts or rejects a request. The request's frames are version, request ID, domain,
+// address, identity, mechanism and credentials, which for CURVE are the public key. The user ID in
+// the answer is that key, in hexadecimal.
 func (e *Engine) answer(request [][]byte) []any {
 	var id []byte
 	if len(request) > 1 {

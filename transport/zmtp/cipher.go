@@ -17,11 +17,11 @@ const (
 	sealedCommand = 2
 )
 
-// cipher encrypts and decrypts frames after the handshake. The goroutine that sends uses seal, and the one that
-// receives uses open.
+// cipher encrypts and decrypts frames after the handshake. The sending goroutine uses seal, and the
+// receiving goroutine uses open.
 type cipher struct {
 	key                  [keySize]byte
-	sending, receiving   string // purposes of the nonces
+	sending, receiving   string // the fixed prefixes of the nonces
 	sent, received       uint64 // last counters of the nonces
 	sealer, opener       stdcipher.AEAD
 	plaintext, decrypted []byte // reused

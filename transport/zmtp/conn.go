@@ -26,7 +26,8 @@ const (
 
 var errEnded = errors.New("the other end closed the connection")
 
-// conn is a TCP connection. The goroutine that calls Run reads, another one writes.
+// conn is a TCP connection. The goroutine that calls Run reads from it, and a second goroutine
+// writes to it.
 type conn struct {
 	engine *Engine
 	tcp    net.Conn
@@ -90,7 +91,7 @@ func (c *conn) Run(s *peering.Session) error {
 	if c.closed.Load() {
 		return s.Cause()
 	}
-	if s.IsNode() { // its entry may have a host name, which this node resolves only to dial
+	if s.IsNode() { // the peer's entry may have a host name, which this node resolves only to dial
 		c.engine.limit.Reserve(connlimit.Host(c.tcp.RemoteAddr().String()))
 	}
 
@@ -112,7 +113,7 @@ func (c *conn) Run(s *peering.Session) error {
 	return err
 }
 
-// write writes what the session has, until the connection is closed.
+// write writes the session's messages, until the connection is closed.
 func (c *conn) write() {
 	for {
 		if err := c.out.flush(); err != nil {
@@ -124,8 +125,8 @@ func (c *conn) write() {
 			return
 		}
 		if c.session.ConcurrentSenders() {
-			// Let others send first, so that one write carries all their messages. Measured gain: 50 %
-			// more requests per second with 64 callers.
+			// Let other goroutines send first, so that one write carries all their messages.
+			// Measured gain: 50 % more requests per second with 64 callers.
 			c.engine.late.Yield()
 		}
 	}
@@ -147,7 +148,7 @@ func (c *conn) refuse(refusal peering.Message) {
 
 // receive passes messages to the session until the connection ends.
 func (c *conn) receive() error {
-	for frames := 0; ; { // of the current message, so far
+	for frames := 0; ; { // counts the frames of the current message
 		h, err := c.in.header()
 		if err != nil {
 			return err

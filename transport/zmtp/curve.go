@@ -12,8 +12,9 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// CURVE is specified in ZeroMQ RFC 26. Names there: C and S are the long-term keys of client and server,
-// C' and S' those of this connection. A box is encrypted and authenticated (box.Seal).
+// CURVE is specified in ZeroMQ RFC 26. In its notation, C and S are the long-term keys of client and
+// server, and C' and S' are their keys for this connection. A box is encrypted and authenticated
+// (box.Seal).
 
 const (
 	keySize    = 32
@@ -56,14 +57,14 @@ func decodeKey(text string) (*[keySize]byte, error) {
 	return (*[keySize]byte)(b), nil
 }
 
-// shortNonce returns the nonce of a purpose of 16 bytes and a counter.
+// shortNonce returns a nonce that consists of a 16-byte purpose and a counter.
 func shortNonce(purpose string, counter uint64) (nonce [24]byte) {
 	copy(nonce[:], purpose)
 	binary.BigEndian.PutUint64(nonce[16:], counter)
 	return nonce
 }
 
-// longNonce returns the nonce of a purpose of 8 bytes and 16 random ones.
+// longNonce returns a nonce that consists of an 8-byte purpose and 16 random bytes.
 func longNonce(purpose string, random []byte) (nonce [24]byte) {
 	copy(nonce[:], purpose)
 	copy(nonce[8:], random)
@@ -114,7 +115,7 @@ func (c *curveClient) initiate(welcome, metadata []byte) ([]byte, error) {
 	return appendCommand(nil, "INITIATE", cookie, nonce[16:], sealed), nil
 }
 
-// ready takes a READY and returns the server's metadata.
+// ready handles a READY command and returns the server's metadata.
 func (c *curveClient) ready(ready []byte) (metadata []byte, err error) {
 	if len(ready) < 8 {
 		return nil, fmt.Errorf("%w: READY of %d bytes", errProtocol, len(ready))
@@ -148,8 +149,8 @@ func (s *curveServer) welcome(hello []byte) ([]byte, error) {
 		return nil, errBox
 	}
 	s.now = newKeyPair()
-	// The RFC seals this side's state into the cookie. Here the connection has it, and the client only
-	// returns random bytes.
+	// The RFC seals this side's state into the cookie. Here the state stays with the connection, so
+	// the cookie is only random bytes that the client must return.
 	s.cookie = random(cookieSize)
 	random := random(16)
 	nonce = longNonce("WELCOME-", random)
@@ -157,8 +158,8 @@ func (s *curveServer) welcome(hello []byte) ([]byte, error) {
 	return appendCommand(nil, "WELCOME", random, sealed), nil
 }
 
-// initiated takes an INITIATE and returns the client's long-term key, of which the client has proved that it
-// has the private half, and its metadata.
+// initiated handles an INITIATE command, and returns the client's long-term public key and its
+// metadata. The command proves that the client has the matching private key.
 func (s *curveServer) initiated(initiate []byte) (client, metadata []byte, err error) {
 	const vouchSize = 16 + box.Overhead + 2*keySize
 	if len(initiate) < cookieSize+8+box.Overhead+keySize+vouchSize || !bytes.Equal(initiate[:cookieSize], s.cookie) {

@@ -1,10 +1,11 @@
 // Package zmtp is the engine that exchanges messages between nodes over TCP, in pure Go. It speaks ZMTP 3.1,
 // ZeroMQ's protocol, so programs that use libzmq can connect to it; docs/reference/wire.md describes how.
 //
-// A node listens at its endpoint like a ZeroMQ ROUTER, or like a PUB for a SUB socket. It connects to each peer
-// like a DEALER. Each connection has a goroutine that reads and one that writes. What is sent while a write is
-// in progress leaves with the next one. Between nodes, large bodies are written without a copy, and read into
-// the memory that the receiver gets.
+// A node listens at its endpoint like a ZeroMQ ROUTER, or like a PUB for a SUB socket. It connects
+// to each peer like a DEALER. Each connection has a goroutine that reads and one that writes.
+// Messages that are sent during a write go out together in the next write. Between nodes, large
+// bodies are written without a copy, and read directly into the buffer that is passed to the
+// receiver.
 //
 // With a cluster key all connections use CURVE (ZeroMQ RFC 26): everything is encrypted, and both sides prove
 // that they have their keys before any message is accepted. Before that, a connection uses at most 64 KiB and

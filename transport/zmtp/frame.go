@@ -23,7 +23,7 @@ const (
 	// maxSealedBuffer is the limit for encrypted frames, which are read whole before decryption.
 	maxSealedBuffer = 128 << 10
 	minBuffer       = 1 << 10
-	// maxCommand limits the size of a command. Those of a handshake have about 300 bytes.
+	// maxCommand limits the size of a command. The commands of a handshake have about 300 bytes.
 	maxCommand = 4 << 10
 )
 
@@ -37,7 +37,8 @@ func appendHeader(dst []byte, flags byte, size int) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, flags|flagLong), uint64(size))
 }
 
-// prependHeader writes the header of the frame buf[at:] before it, and returns where it begins.
+// prependHeader writes a header in front of the frame buf[at:], and returns the offset of the
+// header.
 func prependHeader(buf []byte, at int, flags byte) []byte {
 	var header [maxHeader]byte
 	h := appendHeader(header[:0], flags, len(buf)-at)
@@ -54,9 +55,9 @@ type header struct {
 // reader reads frames through a buffer that grows with the traffic.
 type reader struct {
 	src        io.Reader
-	limit      int // of the buffer's size
+	limit      int // the maximum size of buf
 	buf        []byte
-	begin, end int // of the bytes in buf that have not been consumed
+	begin, end int // buf[begin:end] has not been consumed yet
 }
 
 // fill reads until n bytes are buffered; n is at most the limit.
@@ -74,7 +75,7 @@ func (r *reader) fill(n int) error {
 		}
 		got, err := r.src.Read(r.buf[r.end:])
 		if r.end += got; r.end == len(r.buf) && r.end < r.limit {
-			r.grow(r.end + 1) // there is probably more
+			r.grow(r.end + 1) // more data is probably waiting
 		}
 		if err != nil && r.end-r.begin < n {
 			if err == io.EOF && r.end > r.begin {
@@ -136,7 +137,7 @@ func (r *reader) take(n int) ([]byte, error) {
 	return r.buf[r.begin-n : r.begin], nil
 }
 
-// read fills b, without another copy of what is not buffered yet.
+// read fills b. Bytes that are not buffered yet are read directly into b.
 func (r *reader) read(b []byte) error {
 	n := copy(b, r.buf[r.begin:r.end])
 	r.begin += n

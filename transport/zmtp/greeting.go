@@ -48,8 +48,9 @@ func (r *reader) greeting(mechanism string) error {
 	return r.skip(greetingSize)
 }
 
-// incompleteGreeting returns the error for a connection that has ended after these bytes. If libzmq reads
-// another mechanism than its own, it hangs up before it has sent more than its signature and version.
+// incompleteGreeting returns the error for a connection that has ended after these bytes. If libzmq
+// reads a mechanism other than its own, it hangs up before it has sent more than its signature and
+// version.
 func incompleteGreeting(begin []byte, mechanism string, cause error) error {
 	err := fmt.Errorf("the connection ended before a greeting: %w", cause)
 	if len(begin) < signatureSize || len(begin) > versionedSize || !hasUsualSignature(begin) {
@@ -59,11 +60,11 @@ func incompleteGreeting(begin []byte, mechanism string, cause error) error {
 	return &mismatchError{err, remedyForMechanism(mechanism)}
 }
 
-// hasUsualSignature is stricter than checkGreeting, which one of 512 random texts passes.
+// hasUsualSignature is stricter than checkGreeting, which accepts one in 512 random inputs.
 func hasUsualSignature(greeting []byte) bool { return greeting[0] == 0xff && greeting[9] == 0x7f }
 
-// checkGreeting checks the other side's greeting, or a beginning that includes the signature. ZMTP 3.0
-// and 3.1 differ only in the form of subscriptions, and nodes accept both.
+// checkGreeting checks the other side's greeting, or a prefix of the greeting that includes the
+// signature. ZMTP 3.0 and 3.1 differ only in the form of subscriptions, and nodes accept both.
 func checkGreeting(greeting []byte, mechanism string) error {
 	if greeting[0] != 0xff || greeting[9]&1 == 0 {
 		return errNotZeroMQ
@@ -92,7 +93,7 @@ func checkVersionAndMechanism(greeting []byte, mechanism string) error {
 	return nil
 }
 
-// The types of sockets as which a node appears.
+// The socket types that a node presents to the other side.
 const (
 	typeRouter = "ROUTER"
 	typeDealer = "DEALER"
@@ -124,7 +125,7 @@ func appendProperty(dst []byte, name, value string) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, uint32(len(value))), value...)
 }
 
-// property returns the value of a property, "" without one.
+// property returns the value of a property, or "" if the property is missing.
 func property(metadata []byte, name string) (string, error) {
 	for len(metadata) > 0 {
 		n := 1 + int(metadata[0])
@@ -143,7 +144,7 @@ func property(metadata []byte, name string) (string, error) {
 	return "", nil
 }
 
-// checkMetadata checks that the other side's socket suits one of the given type.
+// checkMetadata checks that the other side's socket is compatible with a socket of the given type.
 func checkMetadata(metadata []byte, socketType string) error {
 	value, err := property(metadata, "Socket-Type")
 	switch {

@@ -21,17 +21,18 @@ const (
 	followWire    = "compare the client with docs/reference/wire.md"
 )
 
-// mismatchError is the failure of a handshake that a setting of the other end explains.
+// mismatchError is a handshake failure that is caused by a setting of the other end.
 type mismatchError struct {
 	cause  error
-	remedy string // if this node has accepted the connection
+	remedy string // applies if this node has accepted the connection
 }
 
 func (e *mismatchError) Error() string { return e.cause.Error() }
 
 func (e *mismatchError) Unwrap() error { return e.cause }
 
-// explainBox replaces errBox by what it means at one step of the handshake. It returns other errors unchanged.
+// explainBox replaces errBox with an error that says what a bad box means at this step of the
+// handshake. It returns other errors unchanged.
 func explainBox(err error, cause, remedy string) error {
 	if !errors.Is(err, errBox) {
 		return err
@@ -60,7 +61,7 @@ func remedyFor(err error) string {
 }
 
 // reportHandshake logs why the handshake of an accepted connection has failed, if there is a remedy.
-// Clients retry many times a second, so each host gets each remedy once a minute.
+// Clients retry many times a second, so each remedy is logged once a minute for each host.
 func (e *Engine) reportHandshake(remote string, err error) {
 	remedy := remedyFor(err)
 	if remedy != "" && e.reports.Allow(connlimit.Host(remote).String()+remedy, time.Now()) {

@@ -10,8 +10,9 @@ import (
 	"github.com/kith-go/kith/internal/retry"
 )
 
-// Network opens the sockets of an engine; every kith.Network is one. It must be safe for concurrent
-// use, and what it returns must keep the contracts of package net, including deadlines.
+// Network opens the sockets of an engine; every kith.Network implements it. It must be safe for
+// concurrent use, and its listeners and connections must keep the contracts of package net,
+// including deadlines.
 type Network interface {
 	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a
 	// free one.

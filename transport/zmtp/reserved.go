@@ -9,14 +9,15 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// reservations exempts the addresses of the current peers from the limit on all connections, so
-// that strangers cannot lock out a peer that this node never dials.
+// reservations exempts the addresses of the current peers from the limit on all connections, so that
+// unknown clients cannot lock out a peer that this node never dials.
 type reservations struct {
 	mu    sync.Mutex
 	hosts map[netip.Addr]bool
 }
 
-// update reserves the IP addresses in the endpoints of peers, and releases those of former peers.
+// update reserves the IP addresses in the endpoints of peers, and releases the addresses of former
+// peers.
 func (r *reservations) update(limit *connlimit.Limiter, peers []transport.Address) {
 	hosts := make(map[netip.Addr]bool, len(peers))
 	for _, p := range peers {

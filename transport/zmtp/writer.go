@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxIdleMemory is how much memory for writing a connection keeps.
+	// maxIdleMemory is the largest write buffer that a connection keeps between writes.
 	maxIdleMemory = 256 << 10
 	// maxJoined is the size from which a frame without encryption is written without a copy.
 	maxJoined = 1 << 10
@@ -18,14 +18,14 @@ type writer struct {
 	tcp     net.Conn
 	session *peering.Session
 	cipher  *cipher // nil without a cluster key
-	err     error   // of a write that may have been incomplete
+	err     error   // the error of a write that may have been incomplete
 
-	rest    net.Buffers // what is being written
+	rest    net.Buffers // the buffers that are being written
 	buffers net.Buffers // memory for rest
 	joined  []byte      // encrypted frames, or headers and small frames
 }
 
-// flush writes all messages that the session has.
+// flush writes all of the session's waiting messages.
 func (w *writer) flush() error {
 	for batch := w.session.Next(); len(batch) > 0; batch = w.session.Next() {
 		if err := w.write(batch); err != nil {
@@ -35,7 +35,7 @@ func (w *writer) flush() error {
 	}
 	if cap(w.joined) > maxIdleMemory {
 		w.joined = nil
-		clear(w.buffers) // they refer to joined
+		clear(w.buffers) // the buffers point into joined
 		if w.cipher != nil {
 			w.cipher.plaintext = nil
 		}
@@ -46,7 +46,7 @@ func (w *writer) flush() error {
 // write writes messages, with one system call if possible.
 func (w *writer) write(batch []peering.Message) error {
 	w.rest, w.joined = w.buffers[:0], w.joined[:0]
-	begin := 0 // of the bytes in joined that rest does not have yet
+	begin := 0 // offset of the first byte of joined that is not in rest yet
 	endPart := func() {
 		if begin < len(w.joined) {
 			w.rest, begin = append(w.rest, w.joined[begin:]), len(w.joined)

@@ -8,28 +8,28 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// assembler turns the frames of a peer into packets. Large bodies arrive in the memory
-// that the receiver gets.
+// assembler turns the frames of a peer into packets. Large bodies are read directly into the buffer
+// that is passed to the receiver.
 type assembler struct {
 	receiver  transport.Receiver
 	maxPacket int
 
 	assembly          // the packet to which the latest message belongs
-	other    assembly // the packet of the other sort
+	other    assembly // the other packet in progress: ordinary if inBulk is set, and otherwise bulk
 	inBulk   bool     // the latest message belongs to a bulk packet
 }
 
 // assembly is a packet that arrives in parts.
 type assembly struct {
-	partial bool   // its head has arrived, but not all of its body
+	partial bool   // the packet's head has arrived, but not all of its body
 	head    []byte // reused
-	size    int    // of its body
+	size    int    // the size of the whole body
 	body    []byte // memory for the whole body, once its first part arrives
 	got     int    // bytes of the body that have arrived
 	next    int    // bytes of the second frame that is arriving
 }
 
-// first takes the first frame of a message.
+// first handles the first frame of a message.
 func (a *assembler) first(frame []byte, more bool) error {
 	kind := frame[0]
 	if bulk := kind == FrameBulk || kind == FrameBulkPart; bulk != a.inBulk {
@@ -106,7 +106,7 @@ func (a *assembler) room(n int) ([]byte, error) {
 	return a.body[a.got : a.got+n], nil
 }
 
-// second takes the second frame of a message, which the caller has put into the memory from room.
+// second handles the second frame of a message, which the caller has put into the memory from room.
 func (a *assembler) second() {
 	if a.got += a.next; a.got < a.size {
 		return

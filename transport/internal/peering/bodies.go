@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// maxPooledBits limits the copies whose memory is reused: 4 MiB.
+// maxPooledBits limits the size of pooled buffers to 4 MiB.
 const maxPooledBits = 22
 
-// bodyPool has memory for copies of large bodies, by powers of two. Collecting a copy as garbage
-// costs several times as much as making it.
+// bodyPool holds buffers for copies of large bodies, in sizes that are powers of two.
+// Garbage-collecting a copy costs several times as much as making it.
 type bodyPool [maxPooledBits + 1]sync.Pool
 
 // copy returns a copy of body, which must not be empty.
@@ -27,7 +27,7 @@ func (p *bodyPool) copy(body []byte) *[]byte {
 	return buffer
 }
 
-// free takes back a result of copy. It ignores nil.
+// free returns a result of copy to the pool. It ignores nil.
 func (p *bodyPool) free(buffer *[]byte) {
 	if buffer == nil {
 		return

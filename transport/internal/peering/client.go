@@ -12,46 +12,47 @@ import (
 const (
 	// maxFrames is how many frames of a client's message are kept. Further ones are dropped.
 	maxFrames = 64
-	// maxMessage limits the bytes of all its frames.
+	// maxMessage limits the bytes of all frames of a client's message.
 	maxMessage = 2 * MaxFrame
 	// maxUnread is how many bytes of requests and answers a session keeps beyond Setup.MaxBacklog.
-	// Then the connection ends, because an answer must not be dropped.
+	// If a client exceeds it, the connection ends, because an answer must not be dropped.
 	maxUnread = 64 << 20
 	// smallAnswer is the size up to which an answer is queued even if the backlog is full. All errors
 	// are smaller.
 	smallAnswer = 8 << 10
 	// entryOverhead is about the memory of a request or a waiting answer, beside its frames.
 	entryOverhead = 128
-	// ownID is set in the IDs that a session gives to requests.
+	// ownID is a bit that is set in the IDs that a session gives to requests.
 	ownID = 1 << 63
 )
 
 // client is the state of a session whose other end is not a node.
 //
 // Many programs can share the connection of a broker. Their IDs collide, and each answer needs the
-// envelope of its request. So the session gives requests IDs of its own, and remembers the rest.
+// envelope of its request. So the session gives requests IDs of its own, and remembers each
+// request's original ID and envelope.
 type client struct {
 	isREQ, isSUB bool // set before the first frame
 
-	// The goroutine that receives owns these, and reuses their memory.
-	frames [][]byte // of the message that is arriving
-	size   int      // of those frames, in bytes
+	// The receiving goroutine owns these fields, and reuses their memory.
+	frames [][]byte // the frames of the message that is arriving
+	size   int      // the size of those frames, in bytes
 	head   []byte
 
 	// Session.mu guards the rest.
 	lastID   uint64
-	requests map[uint64]request // the unanswered ones, by the session's ID
+	requests map[uint64]request // the unanswered requests, by the session's ID
 	ids      map[request]uint64 // the reverse, for binary requests
-	held     int                // the memory of those, in bytes
-	envelope Envelope           // of the messages that answer no entry of requests
+	held     int                // the memory that unanswered requests use, in bytes
+	envelope Envelope           // the envelope for messages that answer no entry of requests
 	binary   bool               // the client has sent a binary message without a broker
-	quiet    bool               // it has sent another message, so it expects no heartbeats
+	quiet    bool               // the client has sent another kind of message, so it expects no heartbeats
 }
 
 // request says where an answer goes, and in which form.
 type request struct {
 	envelope Envelope
-	id       uint64 // the client's; 0 if plain
+	id       uint64 // the ID that the client chose; 0 for a plain request
 	plain    bool
 }
 
@@ -212,7 +213,7 @@ func (s *Session) binaryMessage(e Envelope, head, body []byte) error {
 func (s *Session) beginLocked(r request) error {
 	c := &s.client
 	c.quiet = c.quiet || r.plain
-	if c.isREQ { // it has given up its previous request (ZMQ_REQ_RELAXED), and must not get that answer
+	if c.isREQ { // the socket has given up its previous request (ZMQ_REQ_RELAXED), and must not get that answer
 		clear(c.requests)
 		clear(c.ids)
 		c.held = 0
@@ -315,7 +316,7 @@ func (s *Session) IsIdleClient() bool {
 
 // Refusal returns the message that tells the other end why err ends the connection. It returns false
 // if err is not about something that the other end has sent, or if that end cannot read a refusal.
-// It belongs to the goroutine that receives.
+// Only the receiving goroutine may call it.
 func (s *Session) Refusal(err error) (m Message, ok bool) {
 	refusal := Refusal(err)
 	if refusal == nil || s.client.isSUB {

@@ -23,15 +23,15 @@
 //	139 pong       answers a ping, behind the packets that wait
 //
 // A node sends the kinds from 136 on only if the flags of the other end have the bit 1. Any message
-// may come between the parts of a bulk body, but only heartbeats and acks between those of another
-// body. A connection ends after a packet above the size limit, or two and a half heartbeat intervals
-// of silence.
+// may come between the parts of a bulk body, but only heartbeats and acks may come between the parts
+// of any other body. A connection ends after a packet above the size limit, or two and a half
+// heartbeat intervals of silence.
 //
 // # Sending
 //
-// Packets wait in their session, where their bytes are counted. Small ones form a bundle, which grows
-// until the engine takes it. A window limits the bytes that a peer has not acknowledged yet. Bulk
-// packets wait apart, and join the others part by part.
+// Packets wait in their session, where their bytes are counted. Small ones form a bundle, which
+// grows until the engine takes it. A window limits the bytes that a peer has not acknowledged yet.
+// Bulk packets wait in a separate queue, and are mixed with the other packets one part at a time.
 //
 // # Opening
 //

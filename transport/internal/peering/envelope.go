@@ -11,13 +11,14 @@ import (
 // socket sends the empty frame, and each broker puts an address before it. The answer needs the same
 // frames to find its way back.
 //
-// Each frame follows its length (2). The zero value is no envelope.
+// In the string, each frame is preceded by its length in two bytes. The zero value means no
+// envelope.
 type Envelope string
 
 // delimiter is the envelope that has only the empty frame.
 const delimiter Envelope = "\x00\x00"
 
-// maxEnvelope limits an envelope, in bytes. An address of ZeroMQ has at most 255.
+// maxEnvelope limits an envelope, in bytes. A ZeroMQ address has at most 255 bytes.
 const maxEnvelope = 4 << 10
 
 // cutEnvelope returns the envelope of a message, and the frames after it. An empty last frame is a
@@ -51,8 +52,8 @@ func (e Envelope) Frames() iter.Seq[string] {
 	}
 }
 
-// foreign returns an envelope that a REQ socket of libzmq discards after it has sent e: its request
-// ID (ZMQ_REQ_CORRELATE) is far from the current one.
+// foreign returns an envelope that a libzmq REQ socket discards if its last request had the envelope
+// e. The socket discards it because its request ID (ZMQ_REQ_CORRELATE) is far from the ID in e.
 func (e Envelope) foreign() Envelope {
 	const idLength = "\x00\x04"
 

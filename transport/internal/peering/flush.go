@@ -5,7 +5,7 @@ import "fmt"
 // flush is a call of Session.Flush that waits.
 type flush struct {
 	done  chan struct{}
-	ahead int // for an end that answers no pings: the bytes of packets that are still to be sent
+	ahead int // the bytes to send before the flush ends; used if the other end answers no pings
 }
 
 // Flush implements transport.ClassConn.
@@ -23,7 +23,8 @@ func (s *Session) Flush() <-chan struct{} {
 	return done
 }
 
-// flushed notes that n bytes of packets were sent to an end that answers no pings.
+// flushed notes that n bytes of packets were sent, and ends the flushes that are complete. It is
+// used if the other end does not answer pings.
 func (q *queue) flushed(n int) {
 	for i := range q.flushes {
 		q.flushes[i].ahead -= n
@@ -38,7 +39,7 @@ func (q *queue) endFlush() {
 	q.flushes = q.flushes[1:]
 }
 
-// takePing answers a ping, behind the packets that wait.
+// takePing answers a ping. It queues the pong behind the waiting packets.
 func (q *queue) takePing() error {
 	q.waiting = append(q.waiting, Message{Frame: newFrame(1, FramePong)})
 	return nil

@@ -12,7 +12,7 @@ import (
 )
 
 // The first byte of a message says what it is. Nodes use the values from 128 to 191, which are
-// listed here and in the package comment. The others belong to clients.
+// listed here and in the package comment. The other values belong to clients.
 const (
 	FrameBundle   = 128 + iota // packets, as transport.AppendPacket writes them
 	FrameSingle                // size of the body, head; the body, or its first part, is a second frame
@@ -43,7 +43,8 @@ const (
 	flagExtended = 1
 )
 
-// Reason says why a connection was refused. It is for programs; people read the text beside it.
+// Reason says why a connection was refused. Programs use this code, and the refusal also has a text
+// for people.
 type Reason byte
 
 // The reasons of a refusal.

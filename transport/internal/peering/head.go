@@ -2,7 +2,7 @@ package peering
 
 import "encoding/binary"
 
-// The parts of a head that sessions of clients read and write; see transport/wire.go.
+// The parts of a packet's head that a client's session reads and writes; see transport/wire.go.
 const (
 	idOffset      = 2
 	subjectOffset = 16

@@ -15,8 +15,8 @@ const (
 	nodeUser   = "node/"
 	clientUser = "client/"
 
-	// warnAfter is how long a rejected key has to become known before it is logged. A node that
-	// has just joined dials before this one has heard of it.
+	// warnAfter is how long the node waits before it logs a rejected key. The key may become known
+	// meanwhile, because a node that has just joined dials before this node has heard of it.
 	warnAfter = 10 * time.Second
 	// warnEvery is the shortest time between two warnings.
 	warnEvery = time.Minute
@@ -27,15 +27,16 @@ const (
 	maxRemembered = 256
 )
 
-// keyring knows the public keys of the peers and clients that may connect. It derives them when a
-// connection needs them: most nodes of a fleet are never dialed. It is safe for concurrent use.
+// keyring knows the public keys of the peers and clients that may connect. It derives the keys only
+// when a connection needs them, because most nodes of a fleet are never dialed. It is safe for
+// concurrent use.
 type keyring struct {
 	cluster clusterkey.Key
 
 	mu         sync.Mutex
 	users      map[string]string   // by public key
 	keys       map[string][]string // by user, one for each cluster key; nil until they are derived
-	underived  bool                // some user may have no keys
+	underived  bool                // the keys of some user may not be derived yet
 	departed   []departure         // oldest first
 	rejected   map[string]rejection
 	quietUntil time.Time // no warnings until then
@@ -149,7 +150,7 @@ func (r *keyring) reject(key []byte, from string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if r.users[string(key)] != "" { // its node was admitted during the handshake
+	if r.users[string(key)] != "" { // the key's node was admitted during the handshake
 		return
 	}
 

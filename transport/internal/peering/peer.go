@@ -20,7 +20,7 @@ const (
 	redialMax = time.Second
 	// ConnectTimeout limits the TCP handshake.
 	ConnectTimeout = 2 * time.Second
-	// GreetTimeout limits the time from there to the welcome of the peer.
+	// GreetTimeout limits the time from the TCP handshake to the welcome of the peer.
 	GreetTimeout = 5 * time.Second
 	// AckTimeout limits how long TCP waits until the other end takes data. It detects clients whose host is gone:
 	// the kernel sends no keepalive probes while data is in flight, and gives up after a quarter of an hour.
@@ -32,7 +32,8 @@ var errSilent = fmt.Errorf("%w: the connection was accepted, but the peer did no
 // Connection is a connection that an engine has dialed.
 type Connection interface {
 	Link
-	// Run moves messages between the connection and s, and returns when the connection has ended, and why.
+	// Run moves messages between the connection and s, until the connection ends, and returns the
+	// reason.
 	Run(s *Session) error
 }
 
@@ -61,7 +62,8 @@ func (p *peer) keepConnected() {
 	}
 }
 
-// connect dials the addresses in turn until the peer answers at one. It returns when that connection has ended.
+// connect dials the addresses in turn until the peer answers at one of them. It returns when that
+// connection has ended.
 func (p *peer) connect(addresses []string) (opened bool, err error) {
 	for _, address := range addresses {
 		var c Connection

@@ -14,7 +14,7 @@ import (
 )
 
 // A plain request has the frames subject, body and options, and its answer has a status and a body.
-// This file turns such a request into a packet; transport/plain.go serves that.
+// This file turns such a request into a packet; transport/plain.go serves the packet.
 
 // defaultTimeout is the time limit of a plain request without the option timeout.
 const defaultTimeout = 10 * time.Second
@@ -34,8 +34,8 @@ func isPlain(frame []byte) bool {
 // isName reports whether text may be the subject or a header of a packet.
 func isName(text []byte) bool { return len(text) <= transport.MaxSubject && utf8.Valid(text) }
 
-// appendPlainHead appends the head of the packet for a plain request, with the ID 0. The option
-// that chooses the receiver becomes its only header.
+// appendPlainHead appends the head of the packet for a plain request, with the ID 0. The option that
+// chooses the receiver becomes the packet's only header.
 func appendPlainHead(dst, subject []byte, options [][]byte) ([]byte, error) {
 	if !isName(subject) {
 		return dst, fmt.Errorf("the subject must be UTF-8 of at most %d bytes", transport.MaxSubject)
@@ -87,8 +87,8 @@ func (s *Session) plainRequest(e Envelope, frames [][]byte) (err error) {
 	return s.track(r, c.head, body)
 }
 
-// Subscribe takes a subscription of a SUB socket, or its cancellation. It belongs to the goroutine
-// that receives. It ignores other sockets, and prefixes that are no valid topics.
+// Subscribe handles a subscription of a SUB socket, or its cancellation. Only the receiving
+// goroutine may call it. It ignores other sockets, and prefixes that are not valid topics.
 func (s *Session) Subscribe(prefix []byte, cancel bool) error {
 	if !s.client.isSUB || !isName(prefix) {
 		return nil

@@ -13,15 +13,17 @@ const (
 	// Headroom is the number of bytes before the first frame of a [Message] that belong to the engine, for
 	// a header.
 	Headroom = 9
-	// bundleSize is about the maximum size of a bundle. Larger ones save little, and delay the receiver.
+	// bundleSize is about the maximum size of a bundle. Larger bundles save little, and delay the
+	// receiver.
 	bundleSize = 16 << 10
 	// LargeBody is the size from which a body has a frame of its own.
 	LargeBody = 16 << 10
-	// partSize is the maximum size of a frame with a body, and about that of what Next returns. Heartbeats are
-	// sent between two parts: otherwise a large body would silence its sender for too long on a slow link.
+	// partSize is the maximum size of a frame with a body, and about the maximum size of a batch
+	// from Next. Heartbeats are sent between two parts: otherwise a large body would silence its
+	// sender for too long on a slow link.
 	partSize = 1 << 20
-	// sealedSize is the same for encrypted connections: one side decrypts a part while the other one encrypts the
-	// next.
+	// sealedSize replaces partSize on encrypted connections. It is smaller, so that one side can
+	// decrypt a part while the other side encrypts the next part.
 	sealedSize = 64 << 10
 	// MaxFrame is the maximum size of a frame that a peer or client may send.
 	MaxFrame = partSize + 2*transport.MaxHead
@@ -32,12 +34,12 @@ const (
 	maxUrgent = 64
 	// packetOverhead is what transport.AppendPacket adds to a packet.
 	packetOverhead = 6
-	// concurrentBatches is how many batches with one sender must follow a batch with several until the next sender is
-	// expected to be alone.
+	// After a batch with several senders, the queue assumes concurrent senders until
+	// concurrentBatches batches in a row have had only one sender.
 	concurrentBatches = 32
 )
 
-// Message is a ZeroMQ message of one or two frames, after those of its envelope.
+// Message is a ZeroMQ message of one or two frames, which follow the frames of its envelope.
 type Message struct {
 	// Frame is the first frame, after Headroom unused bytes.
 	Frame []byte
@@ -49,19 +51,19 @@ type Message struct {
 	// Envelope precedes Frame. Only messages to some clients have one.
 	Envelope Envelope
 
-	size   sizes   // of its packets
-	pooled *[]byte // where Frame came from
-	copied *[]byte // from bodyPool: the body whose last part this is
+	size   sizes   // the size of the message's packets
+	pooled *[]byte // the pooled buffer that holds Frame
+	copied *[]byte // the bodyPool buffer to free once this message, the body's last part, is sent
 }
 
-// sizes are bytes of packets, by class.
+// sizes counts the bytes of packets, by class.
 type sizes [transport.Bulk + 1]int
 
 func (s *sizes) total() int {
 	return s[transport.Ordinary] + s[transport.Published] + s[transport.Bulk]
 }
 
-// weight returns the size of a message in the window.
+// weight returns how many bytes of the window a message uses.
 func (m *Message) weight() int { return len(m.Frame) - Headroom + len(m.Body) }
 
 func newBundle() any { return new(make([]byte, 0, Headroom+bundleSize+transport.MaxHead)) }
@@ -72,20 +74,20 @@ func newFrame(size int, kind byte) []byte {
 
 // queue holds the packets of a session that wait to be sent.
 type queue struct {
-	bundles    *sync.Pool // of newBundle
+	bundles    *sync.Pool // buffers from newBundle
 	bodies     *bodyPool
 	extended   bool      // see Greeting.Extended
 	part       int       // partSize or sealedSize
 	toClient   bool      // the other end is a client: no bundles, no window
-	urgent     []Message // not packets; outside the window
+	urgent     []Message // messages that are not packets; the window does not apply to them
 	waiting    []Message
-	spare      []Message // an empty slice for waiting
-	bulk       []Message // those that have not joined waiting yet; see mix
+	spare      []Message // an empty slice to reuse for waiting
+	bulk       []Message // bulk messages that are not in waiting yet; see mix
 	mixed      int       // size of the bulk packets in waiting or being sent
 	flushes    []flush   // oldest first
 	bytes      sizes     // size of the packets that wait or are being sent
 	sent       uint64    // weight of the messages that the engine has taken
-	acked      uint64    // how much of it the peer has received
+	acked      uint64    // how much of sent the peer has acknowledged
 	senders    int       // calls of Send since the last call of next
 	concurrent int       // above 0 while several goroutines send; see concurrentBatches
 	busy       bool      // the engine knows that there are messages
@@ -123,7 +125,8 @@ func (q *queue) add(class transport.Class, p transport.Packet, copied *[]byte) {
 	}
 }
 
-// addForClient is add for a client. The packet's head becomes the first frame; it returns that copy.
+// addForClient is add for a client. The packet's head becomes the first frame; addForClient returns
+// that copy of the head.
 func (q *queue) addForClient(class transport.Class, e Envelope, p transport.Packet, copied *[]byte) (first []byte) {
 	m := Message{Envelope: e, Body: p.Body, Two: true, copied: copied}
 	m.size[class] = p.Size()
@@ -160,8 +163,9 @@ func (q *queue) appendParts(dst []Message, first, next byte, class transport.Cla
 	return dst
 }
 
-// mix moves bulk messages to the end of waiting until they are half of it. So they overtake nothing
-// and get half of a busy link, and a single packet waits for one of their parts only.
+// mix moves bulk messages to the end of q.waiting until they make up half of its bytes. So bulk
+// messages overtake nothing, and get half of a busy link. A single ordinary packet waits for only
+// one part of a bulk body.
 func (q *queue) mix() {
 	others := q.bytes.total() - q.bytes[transport.Bulk]
 	for len(q.bulk) > 0 && q.mixed <= others {
@@ -212,7 +216,7 @@ func (q *queue) next() (batch []Message) {
 	return batch
 }
 
-// done takes back a batch that has been sent.
+// done releases the memory of a batch that has been sent.
 func (q *queue) done(batch []Message) {
 	for i := range batch {
 		m := &batch[i]
@@ -236,7 +240,7 @@ func (q *queue) done(batch []Message) {
 	}
 }
 
-// ack takes an acknowledgement of the peer.
+// ack handles an acknowledgement from the peer.
 func (q *queue) ack(received uint64) error {
 	if received > q.sent || received < q.acked {
 		return fmt.Errorf("%w: %d bytes acknowledged, after %d, of %d sent", errFrame, received, q.acked, q.sent)

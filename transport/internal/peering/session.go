@@ -23,8 +23,9 @@ type Link interface {
 
 // Session is one connection to a peer or client. It implements transport.ClassConn.
 //
-// Frame, Room, Second and Closed belong to the goroutine that receives; Next and Done to the one that
-// sends. The engine calls Next once when the connection is established, and again after each Wake.
+// Only the receiving goroutine may call Frame, Room, Second and Closed. Only the sending goroutine
+// may call Next and Done. The engine calls Next once when the connection is established, and again
+// after each Wake.
 type Session struct {
 	node     *Node
 	link     Link
@@ -36,7 +37,7 @@ type Session struct {
 	heard, openedAt atomic.Int64
 
 	in       assembler
-	weight   int    // of the message that is arriving
+	weight   int    // the weight of the message that is arriving
 	received uint64 // bytes of messages that have arrived
 	acked    uint64 // how many of them have been acknowledged
 
@@ -116,7 +117,8 @@ func (s *Session) Heard() { s.heard.Store(int64(time.Since(s.node.started))) }
 // for it, and Second takes it. Further frames are dropped by the engine. The frame is valid during the call.
 // All frames of a client go to Frame; see InMessage.
 //
-// After an error the engine ends the session. If it accepted the connection, it sends Refusal first.
+// After an error the engine ends the session. If the engine has accepted the connection, it sends
+// Refusal first.
 func (s *Session) Frame(frame []byte, more bool) error {
 	if s.isFromClient(frame, more) {
 		return s.clientFrame(frame, more)
@@ -175,7 +177,7 @@ func (s *Session) count(second int) {
 	s.received += uint64(s.weight + second)
 	if s.received-s.acked >= window/4 {
 		s.acked = s.received
-		// Never dropped: the peer would stop sending.
+		// An acknowledgement is never dropped, because the peer would stop sending without it.
 		s.sendUrgent(Message{Frame: appendAck(make([]byte, Headroom, Headroom+9), s.received)}, math.MaxInt)
 	}
 }

@@ -30,7 +30,7 @@ func (s *Session) isFull(backlog, size int) bool {
 	return backlog > 0 && backlog+size > s.node.setup.MaxBacklog
 }
 
-// send queues packets. If copied is not nil, it is the body of the only one.
+// send queues packets. If copied is not nil, there is only one packet, and copied holds its body.
 func (s *Session) send(class transport.Class, copied *[]byte, packets ...transport.Packet) error {
 	size, limit := 0, s.node.setup.MaxPacket
 	for _, p := range packets {
@@ -97,7 +97,8 @@ func (s *Session) SendCommand(command []byte) {
 	s.sendUrgent(Message{Frame: append(make([]byte, Headroom), command...), Command: true}, maxUrgent)
 }
 
-// sendUrgent sends a message ahead of all packets. It drops the message if limit urgent ones wait already.
+// sendUrgent sends a message ahead of all packets. It drops the message if the number of waiting
+// urgent messages has reached limit.
 func (s *Session) sendUrgent(m Message, limit int) {
 	_ = s.change(func(q *queue) error { // after an error, the connection has ended
 		if len(q.urgent) < limit {
@@ -125,7 +126,7 @@ func (s *Session) ConcurrentSenders() bool {
 	return s.out.concurrent > 0
 }
 
-// Done takes back messages that Next has returned, after the engine has sent them.
+// Done releases the messages that Next has returned, after the engine has sent them.
 func (s *Session) Done(batch []Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
