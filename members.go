@@ -6,7 +6,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/membership"
 )
 

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/kith-go/kith/internal/drain"
+	"github.com/kith-go/kith/internal/base/drain"
 	"github.com/kith-go/kith/internal/raft/queue"
 )
 

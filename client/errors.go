@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/net/sockerr"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/sockerr"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"
 )

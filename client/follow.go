@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/base/retry"
 )
 
 // cursor is the position of a stream that can continue at another agent.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/drain"
+	"github.com/kith-go/kith/internal/base/drain"
 	"github.com/kith-go/kith/transport"
 )
 

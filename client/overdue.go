@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // replyDelay is how long a reply may take after the event that its request waits for.

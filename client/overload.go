@@ -14,11 +14,11 @@ import (
 
 	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/fair"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/usage"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/fair"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/raft/usage"
 )
 
 // maxRequests limits the key reads that a client has in progress, and separately its writes. Each

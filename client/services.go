@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/service"
 )

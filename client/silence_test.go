@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/testutil/bubble"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

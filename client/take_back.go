@@ -5,8 +5,8 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // An attempt to take a slot can succeed although its caller has got an error. The slot would then

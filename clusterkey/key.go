@@ -25,7 +25,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // Size is the length of a key in bytes.

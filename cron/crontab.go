@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/filewatch"
+	"github.com/kith-go/kith/internal/base/filewatch"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kith-go/kith/internal/quantity"
+	"github.com/kith-go/kith/internal/base/quantity"
 )
 
 // field describes one of the five fields of a schedule.

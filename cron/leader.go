@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/detach"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/kith-go/kith/internal/quantity"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/quantity"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // callSpec is the JSON of a line.

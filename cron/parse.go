@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/leasectx"
+	"github.com/kith-go/kith/internal/base/leasectx"
 )
 
 // callContext is the context of a request. It creates a standard context only when that is needed:

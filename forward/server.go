@@ -10,9 +10,9 @@ import (
 
 	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/api/origin"
-	"github.com/kith-go/kith/internal/leasectx"
+	"github.com/kith-go/kith/internal/base/leasectx"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kith-go/kith/internal/leasectx"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/leasectx"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/raft/queue"
-	"github.com/kith-go/kith/internal/retry"
 )
 
 const (

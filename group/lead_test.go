@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 )

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // reader reads a watch, one view at a time.

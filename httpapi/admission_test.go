@@ -10,9 +10,9 @@ import (
 
 	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/base/fair"
+	"github.com/kith-go/kith/internal/raft/usage"
 	virtual "github.com/kith-go/kith/internal/testutil/bubble"
-	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/kv"
 )
 

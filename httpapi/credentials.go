@@ -6,7 +6,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/kith-go/kith/internal/api/credentials"
+	"github.com/kith-go/kith/httpapi/internal/credentials"
 )
 
 // readTokens returns the tokens of c, from its files or its options. Errors are of type *ConfigError.

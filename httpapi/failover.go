@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // A client that knows other agents sends the header X-Leader-Within. If this agent is unlikely to

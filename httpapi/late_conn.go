@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // lateConn is a connection whose deadlines do not charge the client for the time in which this

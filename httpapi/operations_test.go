@@ -8,7 +8,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
 )

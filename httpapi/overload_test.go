@@ -17,8 +17,8 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 )

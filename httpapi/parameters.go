@@ -14,7 +14,7 @@ import (
 	"unicode"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/quantity"
+	"github.com/kith-go/kith/internal/base/quantity"
 	"github.com/kith-go/kith/kv"
 )
 

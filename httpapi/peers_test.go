@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
-	"github.com/kith-go/kith/internal/storage/textfile/savedforms"
+	"github.com/kith-go/kith/internal/base/textfile"
+	"github.com/kith-go/kith/internal/base/textfile/savedforms"
 	"github.com/kith-go/kith/peers"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/service"
 )
 

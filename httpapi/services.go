@@ -7,8 +7,8 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/api/registration"
 	"github.com/kith-go/kith/internal/node/services"
-	"github.com/kith-go/kith/internal/registration"
 	"github.com/kith-go/kith/service"
 )
 

@@ -22,8 +22,8 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/storage/apidir"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/node/setup/apidir"
 	"github.com/kith-go/kith/internal/testutil/profile"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/transport"
 )
 

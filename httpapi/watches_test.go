@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 )

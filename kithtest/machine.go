@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // program is a call of Options.Run.

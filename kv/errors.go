@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Errors of this package. Calls also return the errors that package kith defines for all calls to

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // Of all attempts that have read the same revision of a key, only one can succeed. So the first

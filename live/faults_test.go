@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/raft/recovery"
 	"github.com/kith-go/kith/internal/testutil/disktest"
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // reload is how a tab records the event "reload" without data.

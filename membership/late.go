@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/net/sockerr"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/sockerr"
 )
 
 // memberlist's timers are fixed, and a busy program can make a node later than all of them (S22).

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // memberlistLog passes memberlist's log lines to a slog.Logger. memberlist writes them with its locks

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // verifyTimeout limits the probe of a name's holder. It is shorter than the timeout of the handshake

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // SeedPeer is a node that should exist and its address.

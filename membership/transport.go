@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/net/sockerr"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/sockerr"
 )
 
 // Transport connects gossip to the control port. Implementations must be safe for concurrent use.

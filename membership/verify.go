@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/net/sockerr"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/sockerr"
 )
 
 // Verify dials a member that is probably dead, and declares it failed unless it answers within two

@@ -15,7 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // maxFileSize limits clouds.yaml, the files beside it, and certificates.

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/base/redact"
 )
 
 // hideSecrets removes the credentials from the error of a login. Services and gateways may quote

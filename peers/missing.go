@@ -3,7 +3,7 @@ package peers
 import (
 	"fmt"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 // whyEmpty describes a list without peers. An object without the key "replicas" is usually something

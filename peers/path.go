@@ -10,8 +10,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/redact"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 const (

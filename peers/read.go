@@ -6,8 +6,8 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/redact"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // MaxFileSize, 4 MiB, is the size limit of a list in bytes: as it is read from a file or a server, and

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/textfile/savedforms"
+	"github.com/kith-go/kith/internal/base/textfile/savedforms"
 )
 
 func TestSavedForms(t *testing.T) {

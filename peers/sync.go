@@ -11,8 +11,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/redact"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // Sync is a helper function that performs a [SyncFrom] but looks up the url and

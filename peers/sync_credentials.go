@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/redact"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // credentials are the secrets that a request presents to the server of the list, other than those in

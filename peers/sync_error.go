@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // statusError is an answer other than 200. Programs match its exact text, so it has no prefix.

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/testutil/need"
 )
 

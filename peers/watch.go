@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/filewatch"
+	"github.com/kith-go/kith/internal/base/filewatch"
 )
 
 // Change describes one change of a watched list of peers. Its lists belong to the caller.

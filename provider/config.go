@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
 
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/redact"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // defaultPriority is the priority of tasks if the configuration sets none.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
 
-	"github.com/kith-go/kith/internal/storage/textfile/savedforms"
+	"github.com/kith-go/kith/internal/base/textfile/savedforms"
 	"github.com/kith-go/kith/provider/acomm"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // Viper returns 0 for a number that it cannot read, and 0 is the most preferred priority. So this

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/kith-go/kith/internal/base/redact"
 	wire "github.com/kith-go/kith/internal/net/acomm"
-	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/provider/acomm"
 )
 

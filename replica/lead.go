@@ -11,7 +11,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/api/restart"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // Lead adds the work of a leader: fn runs while this replica is among the first n members of g. Its

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/apidir"
+	"github.com/kith-go/kith/internal/node/setup/apidir"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/replica"
 	"github.com/kith-go/kith/transport"

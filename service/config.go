@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/kith-go/kith/internal/registration"
+	"github.com/kith-go/kith/internal/api/registration"
 )
 
 // Defaults of [Config].

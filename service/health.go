@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kith-go/kith/internal/registration"
+	"github.com/kith-go/kith/internal/api/registration"
 )
 
 // reasonInterval is the least time between two updates of a withdrawal's reason. Each update is a

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/registration"
+	"github.com/kith-go/kith/internal/api/registration"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Errors of this package. Calls also return those that package kith defines for all calls to the

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/transport"
 )
 

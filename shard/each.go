@@ -9,8 +9,8 @@ import (
 
 	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/api/restart"
-	"github.com/kith-go/kith/internal/leasectx"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/leasectx"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

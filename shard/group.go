@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/shard/internal/plan"
 	"github.com/kith-go/kith/shard/internal/record"
 )

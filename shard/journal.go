@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // MaxEvent limits the JSON of one event of a [Journal], in bytes.

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/fair"
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/fair"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"

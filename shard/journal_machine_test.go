@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Journals are the journals of a set: a [*Set], or the result of client.Client.ShardJournals. Only

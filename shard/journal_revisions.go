@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 // JournalWarnings returns one warning for each set on this node in which the last snapshot of a

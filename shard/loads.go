@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/shard/internal/record"
 	"github.com/kith-go/kith/shard/internal/rules"
 )

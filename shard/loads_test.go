@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/shard"
 )
 

@@ -3,7 +3,7 @@ package shard
 import (
 	"sync"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // mailbox collects the shards that a worker must look at, so that a change costs the same however

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard/internal/record"

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/shard/internal/rules"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"

@@ -8,7 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/api/origin"
-	"github.com/kith-go/kith/internal/leasectx"
+	"github.com/kith-go/kith/internal/base/leasectx"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
 )

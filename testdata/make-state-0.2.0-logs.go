@@ -1,6 +1,6 @@
 // This program is built inside the source of release 0.2.0, by make-state-0.2.0. It applies as many
 // random logs as its argument says to the state machine of that release, and prints a line of JSON
-// for each log. The tests of internal/storage/migrate compare with that.
+// for each log. The tests of internal/raft/migrate compare with that.
 package main
 
 import (

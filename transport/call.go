@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Call sends a request to a node that handles the subject and returns its reply. Message.Peer is

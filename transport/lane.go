@@ -4,7 +4,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/base/fair"
 )
 
 // lane holds the calls of one shard, or all calls of a handler without shards.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"

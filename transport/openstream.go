@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/net/httpstream"
-	"github.com/kith-go/kith/internal/outcome"
 )
 
 // StreamHandler serves one stream. When it returns, the stream is closed, as by Close if

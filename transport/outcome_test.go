@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"

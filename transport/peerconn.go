@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/base/retry"
 )
 
 // peerConn is one connection to a peer or client. A connection that this node dialed carries this

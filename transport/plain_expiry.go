@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // expiry answers the plain requests of a connection at their deadlines, whatever their handlers do.

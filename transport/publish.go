@@ -6,7 +6,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Publish sends a message to all nodes, including this one, that subscribe to the topic, and

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"

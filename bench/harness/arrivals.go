@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/ticker"
+	"github.com/kith-go/kith/internal/base/ticker"
 )
 
 // Arrivals is an open loop: operations start at random times, whether or not earlier ones have ended.

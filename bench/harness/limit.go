@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/base/disk"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/ticker"
+	"github.com/kith-go/kith/internal/base/ticker"
 )
 
 // startRelay forwards TCP connections to target, and delays each direction by half of roundTrip. It

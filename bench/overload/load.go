@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 const (

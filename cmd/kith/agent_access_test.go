@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/storage/apidir"
+	"github.com/kith-go/kith/internal/node/setup/apidir"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
 )

@@ -4,9 +4,9 @@ import (
 	"log/slog"
 	"runtime/debug"
 
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/internal/phrase"
 )
 
 // limitMemory makes the garbage collector respect the limit of the agent's cgroup, unless GOMEMLIMIT

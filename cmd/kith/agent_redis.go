@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/gateway/redis"
-	"github.com/kith-go/kith/internal/flagvalue"
+	"github.com/kith-go/kith/internal/base/flagvalue"
 	"github.com/kith-go/kith/internal/net/certfile"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 )

@@ -16,10 +16,10 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/node/autobackup"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/storage/recovery"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/raft/recovery"
 )
 
 func (a *app) backupCommand() *cobra.Command {

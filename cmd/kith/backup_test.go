@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/raft/recovery"
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 

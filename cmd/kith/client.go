@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/flagvalue"
+	"github.com/kith-go/kith/internal/base/flagvalue"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/net/secret"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/storage/apidir"
+	"github.com/kith-go/kith/internal/node/setup/apidir"
 )
 
 // agentFlags adds the flags that say which agent a command asks.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/cmd/kith/internal/supervise"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 // maxRows is the length up to which a table of nodes is shown in full without --all.

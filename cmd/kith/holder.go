@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/cmd/kith/internal/supervise"
 )
 
 // runHolder runs this command line in a holder process, with this process as its watchdog, and

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/cmd/kith/internal/supervise"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/retry"
 )
 
 // maxRejoinDelay is the longest pause before a lost group is joined again.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/net/secret"
-	"github.com/kith-go/kith/internal/storage/safefile"
 )
 
 // keyOutput is where a command writes a key.

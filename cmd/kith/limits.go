@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/quantity"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/quantity"
 	"github.com/kith-go/kith/kithtype"
 )
 

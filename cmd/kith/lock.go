@@ -10,7 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/cmd/kith/internal/supervise"
 )
 
 // lockCommand is kith lock.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 

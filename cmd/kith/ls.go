@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/jsonarray"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/jsonarray"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/storage/apidir"
-	"github.com/kith-go/kith/internal/storage/safefile"
-	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/node/setup/apidir"
+	"github.com/kith-go/kith/internal/raft/statedir"
 )
 
 // This file finds the nodes of services and of other users. Commands say how to reach them, but

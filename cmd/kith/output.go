@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 // output is standard output. It remembers the first write that failed, so that a command fails if

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/node/locate"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/storage/apidir"
-	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/node/setup/apidir"
+	"github.com/kith-go/kith/internal/node/setup/locate"
+	"github.com/kith-go/kith/internal/raft/statedir"
 )
 
 // This file finds the nodes of this user on this machine: agents, and programs that call

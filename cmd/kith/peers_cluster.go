@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/node/health"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/node/locate"
-	"github.com/kith-go/kith/internal/node/peerlist"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
+	"github.com/kith-go/kith/internal/node/setup/locate"
 	"github.com/kith-go/kith/peers"
 )
 

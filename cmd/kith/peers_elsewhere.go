@@ -3,8 +3,8 @@ package main
 import (
 	"fmt"
 
-	"github.com/kith-go/kith/internal/node/locate"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/node/setup/locate"
 )
 
 // listElsewhere says where to edit the list of this machine's node, if that is not in the file that

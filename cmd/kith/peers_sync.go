@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/redact"
 	"github.com/kith-go/kith/internal/net/secret"
-	"github.com/kith-go/kith/internal/node/locate"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/node/setup/locate"
 	"github.com/kith-go/kith/peers"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/base/redact"
 )
 
 // proxyFlags adds the flags of kith agent for reverse proxies. Call finish after they are parsed.

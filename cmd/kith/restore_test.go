@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/raft/statedir"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"

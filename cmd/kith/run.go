@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/cmd/kith/internal/supervise"
 )
 
 // runCommand is kith run.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/base/redact"
 )
 
 // Users paste keys and tokens where paths and addresses belong, and errors of the system and of

@@ -13,8 +13,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/cmd/kith/internal/supervise"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/cron"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/registration"
+	"github.com/kith-go/kith/internal/api/registration"
 	"github.com/kith-go/kith/service"
 )
 

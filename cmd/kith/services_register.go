@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/registration"
-	"github.com/kith-go/kith/internal/supervise"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/cmd/kith/internal/supervise"
+	"github.com/kith-go/kith/internal/api/registration"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/service"
 )
 

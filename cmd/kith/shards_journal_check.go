@@ -8,7 +8,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"

@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 	"github.com/kith-go/kith/shard"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/kith-go/kith/internal/base/textfile"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/textfile"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/shard"
 )

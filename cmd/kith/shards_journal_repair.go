@@ -10,9 +10,9 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/shard"
 )
 

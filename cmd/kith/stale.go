@@ -2,7 +2,7 @@ package main
 
 import (
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 // notingOutages returns a client whose watches and waits survive periods without a current agent.

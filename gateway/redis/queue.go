@@ -8,7 +8,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/base/retry"
 )
 
 const (

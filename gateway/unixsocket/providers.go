@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/net/acomm"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/net/acomm"
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/net/acomm"
-	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"

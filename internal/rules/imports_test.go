@@ -15,7 +15,7 @@ const module = "github.com/kith-go/kith"
 
 // supervise is part of the kith command, its only importer. Like a program it handles signals,
 // passes on the environment and ends the process.
-const supervise = "internal/supervise"
+const supervise = "cmd/kith/internal/supervise"
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{
@@ -24,11 +24,11 @@ var onlyIn = map[string]string{
 	"github.com/tidwall/btree": "internal/raft/state",
 	"github.com/anishathalye/": "tests/check",
 	"github.com/pebbe/zmq4":    "transport/zmq",
-	"github.com/fsnotify/":     "internal/filewatch",
+	"github.com/fsnotify/":     "internal/base/filewatch",
 	"github.com/redis/":        "gateway/redis",
 	"github.com/prometheus/":   "metrics",
 	"golang.org/x/crypto":      "transport/zmtp",
-	"golang.org/x/text":        "internal/storage/textfile",
+	"golang.org/x/text":        "internal/base/textfile",
 
 	"github.com/hashicorp/memberlist": "membership",
 	"github.com/hashicorp/serf":       "membership",
@@ -37,8 +37,8 @@ var onlyIn = map[string]string{
 
 // mayBeUnsafe lists the packages that may import unsafe, and why.
 var mayBeUnsafe = map[string]bool{
-	"internal/boottime":           true, // a raw system call
-	"internal/storage/disk":       true, // raw system calls
+	"internal/base/boottime":      true, // a raw system call
+	"internal/base/disk":          true, // raw system calls
 	"internal/net/link":           true, // raw system calls
 	"internal/raft/state/statepb": true, // generated
 	"transport/zmq":               true, // C
@@ -88,7 +88,7 @@ func TestLargeDependenciesHaveOneImporter(t *testing.T) {
 		name, _ := directory(p.ImportPath)
 		for _, imported := range p.Imports {
 			for prefix, importer := range onlyIn {
-				frozenCopy := name == "internal/storage/migrate" && importer == "internal/raft/state" // of an earlier state machine
+				frozenCopy := name == "internal/raft/migrate" && importer == "internal/raft/state" // of an earlier state machine
 				part := importer == "internal/raft/consensus" && strings.HasPrefix(name, importer+"/")
 				if strings.HasPrefix(imported, prefix) && name != importer && !part && !frozenCopy {
 					t.Errorf("%s imports %s, which only %s may import", name, imported, importer)

@@ -64,7 +64,7 @@ func TestServersKnowNoRaft(t *testing.T) {
 	}
 }
 
-// TestPlacementOnlyDecides: probes and writes belong to internal/node/listing.
+// TestPlacementOnlyDecides: probes and writes belong to internal/node/roster/listing.
 func TestPlacementOnlyDecides(t *testing.T) {
 	allowed := []string{"fmt", "net/netip", "slices", "time", module + "/peers", module + "/internal/node/peerlist"}
 	for _, p := range packages(t) {

@@ -119,11 +119,11 @@ func checkSpecs(t *testing.T, fset *token.FileSet, file *ast.File, d *ast.GenDec
 
 // environment lists the files that may read environment variables.
 var environment = map[string]bool{
-	"peers/path.go":                  true, // $PEERS_PATH
-	"peers/sync.go":                  true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY, $PEERS_SYNC_TOKEN
-	"internal/node/locate/survey.go": true, // $PEERS_PATH, $PEERS_SYNC_TOKEN, $KITH_KEY_FILE, $KITH_STANDALONE, and the parents of state directories
+	"peers/path.go":                        true, // $PEERS_PATH
+	"peers/sync.go":                        true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY, $PEERS_SYNC_TOKEN
+	"internal/node/setup/locate/survey.go": true, // $PEERS_PATH, $PEERS_SYNC_TOKEN, $KITH_KEY_FILE, $KITH_STANDALONE, and the parents of state directories
 
-	"internal/storage/statedir/parent.go": true, // $STATE_DIRECTORY, $XDG_STATE_HOME
+	"internal/raft/statedir/parent.go": true, // $STATE_DIRECTORY, $XDG_STATE_HOME
 
 	"internal/node/messaging/clients.go": true, // $KITH_MESSAGE_CLIENTS
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // ErrGone is the error of a mount and its files after a Kill or Crash.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/base/disk"
 )
 
 // mount is the file system of a process.

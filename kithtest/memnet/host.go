@@ -8,7 +8,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // Host is a machine on a network, with one address besides its loopback addresses, and one program.

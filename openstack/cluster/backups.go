@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/backups"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/raft/backups"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/transport"
 )

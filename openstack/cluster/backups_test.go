@@ -16,7 +16,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
-	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/raft/recovery"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"

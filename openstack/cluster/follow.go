@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/peers"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/url"
 
+	"github.com/kith-go/kith/internal/base/redact"
 	"github.com/kith-go/kith/internal/net/acomm"
-	"github.com/kith-go/kith/internal/redact"
 )
 
 // ResponseHandler is called with a request and its response.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/redact"
 	"github.com/kith-go/kith/internal/net/acomm"
-	"github.com/kith-go/kith/internal/redact"
 )
 
 // Tracker receives responses at a unix socket and passes each to its request. It is safe for concurrent use. It must be

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kv"
 )

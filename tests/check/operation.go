@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Kind is what an Op does.

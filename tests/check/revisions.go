@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // checkRevisions reports where the revisions in answers and changes

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Shards checks what the owners and the callers of one set of shards report:

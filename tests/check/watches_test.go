@@ -3,7 +3,7 @@ package check
 import (
 	"testing"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // fourWrites writes one key three times and another one once.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // Mix says how often each kind of operation is done, relative to the others.

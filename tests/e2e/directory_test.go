@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/check"

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/raft/recovery"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/tests/check"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/tests/check"
 )

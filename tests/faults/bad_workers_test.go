@@ -11,8 +11,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )

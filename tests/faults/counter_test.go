@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/tests/check"
 	"github.com/kith-go/kith/tests/sim"

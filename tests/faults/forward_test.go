@@ -15,7 +15,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/forward"
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/tests/sim"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/shard"

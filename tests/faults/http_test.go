@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/check"
 	"github.com/kith-go/kith/tests/sim"

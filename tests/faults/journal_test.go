@@ -10,7 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/tests/sim"

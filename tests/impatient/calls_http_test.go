@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/forward"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 const acceptEvents = "Accept: text/event-stream"

@@ -7,7 +7,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/service"
 )

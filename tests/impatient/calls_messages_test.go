@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/transport"
 )
 

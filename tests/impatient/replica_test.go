@@ -13,7 +13,7 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/forward"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/live"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"

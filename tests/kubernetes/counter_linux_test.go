@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/base/disk"
 )
 
 // listFiles returns the files at and below path, sorted.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/peers"
 )
 

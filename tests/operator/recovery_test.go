@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/raft/recovery"
 	"github.com/kith-go/kith/internal/testutil/disktest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )

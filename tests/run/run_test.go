@@ -125,7 +125,7 @@ func TestOnlyBriefRunSkipsCostlyTests(t *testing.T) {
 func TestBriefRunRacesConcurrentLibraries(t *testing.T) {
 	long.Test(t)
 	var packages []string
-	for _, dir := range []string{"transport", "shard", "cmd/kith", "internal/phrase"} {
+	for _, dir := range []string{"transport", "shard", "cmd/kith", "internal/base/phrase"} {
 		packages = append(packages, rootModule+"/"+dir)
 	}
 

@@ -27,7 +27,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/apidir"
+	"github.com/kith-go/kith/internal/node/setup/apidir"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"

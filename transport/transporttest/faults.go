@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/net/fips"
-	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
 	"github.com/kith-go/kith/transport/zmtp"

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/transport/internal/peering"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/net/lookup"
-	"github.com/kith-go/kith/internal/retry"
 )
 
 // Network opens the sockets of an engine; every kith.Network implements it. It must be safe for

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/admit"
-	"github.com/kith-go/kith/internal/fair"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/fair"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/raft/usage"
 	"github.com/kith-go/kith/internal/testutil/bubble"
-	"github.com/kith-go/kith/internal/usage"
 )
 
 func TestGateOrder(t *testing.T) {

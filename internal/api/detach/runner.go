@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/replica"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
 )

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/base/redact"
 )
 
 // DefaultAddr is where an agent serves the API by default.

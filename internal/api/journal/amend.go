@@ -3,7 +3,7 @@ package journal
 import (
 	"slices"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // Below state.PatchFeature each batch must leave a snapshot, so that 0.12.0 can take over without

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // After a batch that has not fitted, the writer rests for so many times its duration, so that a full

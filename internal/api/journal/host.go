@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
 )

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/fair"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/fair"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -8,7 +8,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // ParseFile decodes and checks the text of a File. Errors name their line. It cannot know whether

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 

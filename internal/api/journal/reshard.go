@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // KeyHash returns the number whose remainder is the shard of a key; see shard.Of.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // borrow lets its transaction exceed the quota a little. Package state knows the key.

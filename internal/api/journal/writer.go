@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // maxYields is how often in a row the writer lets other goroutines run without getting an event.

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/net/logbudget"
-	"github.com/kith-go/kith/internal/retry"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/base/redact"
 )
 
 // Timeout limits each exchange of a message and its acknowledgement.

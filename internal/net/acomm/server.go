@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/sockerr"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/base/sockerr"
 )
 
 // maxMessages is how many messages a Server processes at the same time. Further clients wait.

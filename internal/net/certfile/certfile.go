@@ -16,8 +16,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kith-go/kith/internal/base/textfile"
 	"github.com/kith-go/kith/internal/net/secret"
-	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // maxFileSize limits a file, in bytes.

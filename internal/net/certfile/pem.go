@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // marker finds the first and the last line of a block, also if their hyphens are damaged or the first

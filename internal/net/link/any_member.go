@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // probeSpread is the time within which AnyMember begins its probes. It varies the result, and saves

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // Ask sends a question to another node over a new connection and returns the answer and that node's

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/ticker"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/ticker"
 )
 
 // When a host loses its address, TCP notices only after seconds of unanswered retransmissions, and

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // The time-outs of a link allow for the scheduling delays that its node knows (S22). An unknown

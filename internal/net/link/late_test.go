@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )

@@ -9,7 +9,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // DefaultMaxQueue is the limit of a pipe's queue when PipeConfig.MaxQueue is 0.

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/sockerr"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/net/sockerr"
 )
 
 // A sentinel is an idle connection whose end shows that the listener's process has died (S12).

@@ -5,8 +5,8 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/net/lookup"
-	"github.com/kith-go/kith/internal/retry"
 )
 
 // System is the operating system's network. Its zero value is ready to use.

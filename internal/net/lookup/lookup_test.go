@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/lookup"
 	"github.com/kith-go/kith/internal/testutil/bubble"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 func TestResolver(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/redact"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // CheckPath returns an error if there is no file at path and path may be a secret that was given in

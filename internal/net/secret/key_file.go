@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/clusterkey"
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/storage/safefile"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // maxFileSize limits a key file.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/clusterkey"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
 )
 
 // TestMountedKeys: key files as Kubernetes, Swarm and systemd mount them are accepted, those that

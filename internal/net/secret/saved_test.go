@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/clusterkey"
-	"github.com/kith-go/kith/internal/storage/textfile/savedforms"
+	"github.com/kith-go/kith/internal/base/textfile/savedforms"
 )
 
 func savedFile(t *testing.T, data string) string {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/textfile"
 )
 
 // maxTokenFileSize limits a file with a token or an API key.

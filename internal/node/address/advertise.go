@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/endpoint"
-	"github.com/kith-go/kith/internal/node/peerlist"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
+	"github.com/kith-go/kith/internal/node/setup/endpoint"
 )
 
 // formerPortsTime is how long a node keeps its former ports after it has left them, so that all nodes

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/endpoint"
-	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/node/setup/endpoint"
 	"github.com/kith-go/kith/peers"
 )
 

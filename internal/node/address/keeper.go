@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/endpoint"
-	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/raftnode"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
+	"github.com/kith-go/kith/internal/node/setup/endpoint"
 	"github.com/kith-go/kith/membership"
 )
 

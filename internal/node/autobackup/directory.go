@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/recovery"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/raft/recovery"
 )
 
 // namePrefix begins the names of all files that scheduled backups create.

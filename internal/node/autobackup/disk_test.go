@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/raft/recovery"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 

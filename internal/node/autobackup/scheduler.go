@@ -15,10 +15,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/raft/backups"
 	"github.com/kith-go/kith/internal/raft/replica"
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/storage/backups"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"

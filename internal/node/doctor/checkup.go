@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/transport"

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/net/secret"
-	"github.com/kith-go/kith/internal/phrase"
 )
 
 // KeyRotation returns a warning if a node with this key still accepts a second key.

@@ -8,7 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/health"
-	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kith-go/kith/internal/base/timeline"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/raftnode"
-	"github.com/kith-go/kith/internal/timeline"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/membership"
 )
 

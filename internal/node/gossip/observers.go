@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/timeline"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/timeline"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 )

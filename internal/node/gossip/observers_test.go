@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/internal/testutil/bubble"
-	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/membership"
 )
 

@@ -3,7 +3,7 @@ package gossip
 import (
 	"fmt"
 
-	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/membership"
 )
 

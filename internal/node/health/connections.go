@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/net/placeholder"
-	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/straggler"
+	"github.com/kith-go/kith/internal/base/straggler"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/service"
 	"github.com/kith-go/kith/shard"

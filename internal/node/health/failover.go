@@ -3,7 +3,7 @@ package health
 import (
 	"net/netip"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 var (

@@ -3,7 +3,7 @@ package health
 import (
 	"fmt"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 var (

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 var (

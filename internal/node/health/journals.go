@@ -2,7 +2,7 @@ package health
 
 import (
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 )
 
 var (

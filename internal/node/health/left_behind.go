@@ -1,6 +1,6 @@
 package health
 
-import "github.com/kith-go/kith/internal/phrase"
+import "github.com/kith-go/kith/internal/base/phrase"
 
 var (
 	// The node has a new state directory, and that of an earlier node at its port still exists.

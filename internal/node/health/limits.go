@@ -1,6 +1,6 @@
 package health
 
-import "github.com/kith-go/kith/internal/phrase"
+import "github.com/kith-go/kith/internal/base/phrase"
 
 var (
 	// More than 80 % of the sessions are open.

@@ -1,7 +1,7 @@
 package health
 
 import (
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/kithtype"
 )
 

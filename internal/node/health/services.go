@@ -3,7 +3,7 @@ package health
 import (
 	"slices"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/service"
 )
 

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/base/boottime"
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/base/sockerr"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/net/sockerr"
-	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
 )
 
 // Resolver returns the function with which an engine finds the host of a listed peer. Like the

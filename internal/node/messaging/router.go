@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/node/raftnode"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/membership"
 )
 

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/storage/disk"
 )
 
 // ClusterIn returns the ID of the cluster whose member a state directory holds, "" if there is none

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/ticker"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/internal/raft/consensus"
-	"github.com/kith-go/kith/internal/ticker"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
 )
 

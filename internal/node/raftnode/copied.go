@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/outcome"
 )
 
 // Two nodes that run as one member have copies of one state directory, and the one that started

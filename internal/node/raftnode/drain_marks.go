@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 

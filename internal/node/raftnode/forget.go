@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/peers"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (

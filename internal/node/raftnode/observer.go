@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/timeline"
 )
 
 // runObserver is the counterpart of Node.run for an observer. An observer follows only the cluster

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/consensus"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // The start of an observer costs each voter several handshakes, and every node some gossip. If a

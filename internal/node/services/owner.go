@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/queue"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/service"
 )
 

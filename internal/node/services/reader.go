@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/api/registration"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/registration"
 	"github.com/kith-go/kith/service"
 )
 

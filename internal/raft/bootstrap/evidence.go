@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // Source is how this node has learned of another one. Lower values carry more weight.

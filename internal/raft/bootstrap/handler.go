@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // Answer answers a request of the node with the given name. It blocks for the disk or for Config.Admit, until ctx ends

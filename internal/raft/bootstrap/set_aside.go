@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/base/disk"
 )
 
 // lostMark and the time at which state was set aside end the names of its files and directories.

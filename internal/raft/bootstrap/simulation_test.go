@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 

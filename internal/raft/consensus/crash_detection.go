@@ -6,11 +6,11 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/timeline"
 )
 
 // connected is called when there is a connection to a member.

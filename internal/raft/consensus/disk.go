@@ -7,9 +7,9 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // The Raft loop never waits for the disk. The store has each change in memory at once, where raft

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/raft/wal"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )

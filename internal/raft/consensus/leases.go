@@ -3,7 +3,7 @@ package consensus
 import (
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/session"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
 )

@@ -11,8 +11,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 

@@ -13,12 +13,12 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/raft/snapshot"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/snapshot"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // receiveSnapshot receives and restores a snapshot of the leader before raft hears of it.

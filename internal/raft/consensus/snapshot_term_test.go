@@ -11,8 +11,8 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/raft/snapshot"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/snapshot"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/internal/raft/consensus/describe"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/timeline"
 )
 
 // history is what the timeline needs to know about past elections. It belongs to the Raft loop.

@@ -3,7 +3,7 @@ package queue
 import (
 	"context"
 
-	"github.com/kith-go/kith/internal/leasectx"
+	"github.com/kith-go/kith/internal/base/leasectx"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // holderPoll is the interval at which Wait checks a holder that is stopping.

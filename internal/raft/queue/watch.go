@@ -5,11 +5,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/straggler"
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/straggler"
 )
 
 // Watches follow the queues in which the managers of a node have slots. Managers that share them

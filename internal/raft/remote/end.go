@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"

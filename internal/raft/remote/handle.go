@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/leasectx"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/leasectx"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/base/retry"
 )
 
 // Patience is how long [Until] and [NoError] wait. It is generous, because it only ends tests that

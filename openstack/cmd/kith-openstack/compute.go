@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kith-go/kith/internal/flagvalue"
+	"github.com/kith-go/kith/internal/base/flagvalue"
 	"github.com/kith-go/kith/openstack"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/base/redact"
 	"github.com/kith-go/kith/openstack"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/shard/internal/record"
 )
 

@@ -3,7 +3,7 @@ package plan
 import (
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 )
 
 // Earliest returns the first of these times. The zero time means never.

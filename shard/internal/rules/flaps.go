@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/base/retry"
 )
 
 const (

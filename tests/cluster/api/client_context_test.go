@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/peers"

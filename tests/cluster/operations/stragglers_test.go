@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/straggler"
+	"github.com/kith-go/kith/internal/base/straggler"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/tests/sim"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/net/placeholder"
-	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/transport"
 )
 

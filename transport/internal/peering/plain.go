@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/kith-go/kith/internal/quantity"
+	"github.com/kith-go/kith/internal/base/quantity"
 	"github.com/kith-go/kith/transport"
 )
 

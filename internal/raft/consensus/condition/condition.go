@@ -35,7 +35,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 

@@ -3,9 +3,9 @@ package describe
 import (
 	"testing"
 
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/timeline"
 )
 
 func TestDescribeEvent(t *testing.T) {

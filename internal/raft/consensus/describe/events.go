@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/base/timeline"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/timeline"
 )
 
 // namedLosses is how many locks and groups of one session an event describes.

@@ -15,10 +15,10 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // chunkBytes limits a frame of entries or of a snapshot, and a write.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kith-go/kith/internal/fair"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/fair"
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtype"
 )

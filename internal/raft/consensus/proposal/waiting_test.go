@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 func isRefused(c *Call) bool { return errors.Is(c.Err(), outcome.ErrOverloaded) }

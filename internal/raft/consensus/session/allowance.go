@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 

@@ -9,15 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/drain"
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/leasectx"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/drain"
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/leasectx"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/timeline"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/timeline"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Host is what sessions need of their replica. Its methods must be safe for concurrent use. Only

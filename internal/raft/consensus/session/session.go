@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/timeline"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/consensus/backlog"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/timeline"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Session is a lease in the cluster: locks and ephemeral keys that belong to it stay until it ends.

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/raft/wal"
 )
 
 // maxWaitingBytes is the size of the next batch from which a store is full.

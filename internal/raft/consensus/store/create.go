@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"path/filepath"
 
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/raft/snapshot"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/snapshot"
-	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/raft/wal"
 )
 
 // CreateState stores the state of a cluster with one member in an empty directory, from which that

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/raft/wal"
 )
 
 // SlowSync is the time above which [Store.Stats] counts an fsync as slow.

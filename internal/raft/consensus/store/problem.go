@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/timeline"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/timeline"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // Problem is a temporary reason why this node cannot write, such as a full disk. It is safe for

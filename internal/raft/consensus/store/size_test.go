@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/raft/wal"
 )
 
 // Size is about what small entries take in memory, which decides when snapshots are due.

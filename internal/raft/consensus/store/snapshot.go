@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/kith-go/kith/internal/raft/snapshot"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/snapshot"
 )
 
 // snapshotBuffer is the size of the writes of a snapshot.

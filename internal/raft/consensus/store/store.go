@@ -18,11 +18,11 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/base/disk"
+	"github.com/kith-go/kith/internal/base/timeline"
+	"github.com/kith-go/kith/internal/raft/snapshot"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/snapshot"
-	"github.com/kith-go/kith/internal/storage/wal"
-	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/raft/wal"
 )
 
 // Config says where a store is, and whose it is.

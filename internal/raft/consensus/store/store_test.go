@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/raft/wal"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 

@@ -3,7 +3,7 @@ package store
 import (
 	"time"
 
-	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/base/timeline"
 )
 
 // keptSnapshots stay on disk: the newest, and the one before it for investigations.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 )

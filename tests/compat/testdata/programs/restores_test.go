@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/raft/recovery"
 )
 
 // backUpAndLose runs the service in shop once, and returns its backup. Then its state is lost.

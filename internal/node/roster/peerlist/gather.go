@@ -1,0 +1,153 @@
+package peerlist
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/peers"
+)
+
+const (
+	// askTimeout is how long a count waits for the report of a node.
+	askTimeout = 2 * time.Second
+	// downTimeout replaces it for a node that gossip does not see alive, so that a dead voter delays little.
+	downTimeout = 500 * time.Millisecond
+)
+
+// gather returns the facts for a decision. It asks the voters, and then the nodes whose entries may
+// change: a node can object to a change, or claim the entry that a voter has for it.
+func (c *counter) gather(ctx context.Context, s Replicated) facts {
+	p := poll{
+		counter:  c,
+		question: Question{Revision: s.Revision, Differs: c.differs},
+		listed:   ByName(s.Agreed),
+		contacts: c.cluster.Contacts(),
+		reports:  make(map[string]Report),
+	}
+	f := facts{
+		agreed:     s.Agreed,
+		last:       c.last,
+		voters:     s.Voters,
+		nonmembers: s.Nonmembers,
+		reports:    p.reports,
+		omissions:  c.omissions,
+	}
+
+	asked := make(map[string][]*peers.Peer)
+	for _, voter := range s.Voters {
+		asked[voter] = nil
+	}
+	p.askAll(ctx, asked)
+
+	// Until they are asked, the nodes that run are silent, and so object to all changes.
+	for name := range p.listed {
+		if !f.runs(name) && c.cluster.Alive(name) {
+			p.reports[name] = Report{}
+		}
+	}
+
+	clear(asked)
+	c.differs = false
+	for _, voter := range s.Voters {
+		list := p.reports[voter].List
+		if list == nil {
+			continue
+		}
+		own := ByName(list)
+		for _, name := range differingPeers(list, s.Agreed) {
+			// An old address may be another cluster's by now, whose new nodes wait while a member dials them.
+			if c.differs = true; own[name] != nil && c.cluster.Alive(name) {
+				asked[name] = append(asked[name], own[name])
+			}
+		}
+	}
+	for _, name := range decide(f).concerned {
+		if _, known := asked[name]; !known && p.listed[name] != nil && !slices.Contains(s.Voters, name) {
+			asked[name] = nil
+		}
+	}
+	p.askAll(ctx, asked)
+
+	if c.differs {
+		wakeup.Signal(c.fetchSoon)
+	}
+	f.now = time.Now()
+	return f
+}
+
+// poll collects the reports of one count.
+type poll struct {
+	*counter
+	question Question
+	listed   map[string]*peers.Peer
+	contacts map[string]string
+	reports  map[string]Report // of the nodes that run
+}
+
+// askAll asks these nodes at the same time. Each comes with the entries that voters have for it.
+func (p poll) askAll(ctx context.Context, nodes map[string][]*peers.Peer) {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for name, places := range nodes {
+		asking.Go(func() {
+			if report, runs := p.ask(ctx, name, places); runs {
+				mu.Lock()
+				defer mu.Unlock()
+				p.reports[name] = report
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// ask returns the report of a node, and whether it runs. The listed address comes first, so that a copy
+// of a running node cannot speak for it. A claim counts only if the node has answered at its address.
+func (p poll) ask(ctx context.Context, name string, places []*peers.Peer) (Report, bool) {
+	alive, timeout := p.cluster.Alive(name), downTimeout
+	var addrs []string
+	add := func(addr string) {
+		if addr != "" && !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+
+	own := name == p.self.Name
+	if listed := p.listed[name]; listed != nil && !own && !p.IsAway() {
+		add(listed.ControlEndpoint())
+	}
+	for _, place := range places {
+		add(place.ControlEndpoint())
+	}
+	if alive {
+		if timeout = askTimeout; !own {
+			add(p.contacts[name])
+		}
+	}
+
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, timeout, late.Question)
+	defer cancel()
+	reports, answered := make([]Report, len(addrs)), make([]bool, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() { reports[i], answered[i] = p.cluster.Ask(ctx, name, addr, p.question) })
+	}
+	asking.Wait()
+
+	var report Report
+	first := slices.Index(answered, true)
+	if own {
+		report = p.report(p.question.Revision)
+	} else if first >= 0 {
+		report = reports[first]
+	}
+	if report.Claim != nil {
+		if at := slices.Index(addrs, report.Claim.ControlEndpoint()); at < 0 || !answered[at] {
+			report.Claim = nil
+		}
+	}
+	return report, own || alive || first >= 0
+}

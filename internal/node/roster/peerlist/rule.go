@@ -1,0 +1,374 @@
+package peerlist
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/peers"
+)
+
+// Every machine has a list of its own, and any of them may be old or wrong. So no list is an order:
+// the voters' lists are counted, entry by entry, and the cluster follows when the result changes (S18).
+// Commands and joins edit the cluster's list directly, and so last until the result changes again.
+
+const (
+	// A member that most lists omit leaves after it has run for runningWait, or been stopped for
+	// stoppedWait. The second covers a reboot under a tool that lists only ready nodes.
+	runningWait = 90 * time.Second
+	stoppedWait = 10 * time.Minute
+	// floor is the number of other nodes that must run and stay before lists remove a member.
+	floor = 3
+)
+
+// facts are all that a decision depends on.
+type facts struct {
+	agreed     *peers.Peers
+	last       state.ListCount
+	voters     []string
+	nonmembers []string // the listed peers that are no members, and so have nothing to lose
+	// reports has the nodes that run. Those that were not asked, or have not answered, have a zero report.
+	reports map[string]Report
+	// omissions are those of the previous decision.
+	omissions map[string]omission
+	now       time.Time
+}
+
+// omission says since when most lists have omitted a peer, without a hold, or a start or stop of its node.
+type omission struct {
+	since time.Time
+	runs  bool
+}
+
+// decision is what follows from the facts.
+type decision struct {
+	list      *peers.Peers
+	count     state.ListCount
+	pending   state.ListPending
+	omissions map[string]omission
+	// concerned are the entries that most lists have changed, whether or not the decision applies that.
+	concerned []string
+}
+
+// decide applies the rule. It has no effects, and does not change f.
+func decide(f facts) decision {
+	r := ruling{facts: f, listed: entriesOf(f.agreed), lists: make(map[string]entries)}
+	r.count = state.ListCount{Counted: maps.Clone(f.last.Counted), Claimed: make(map[string]string)}
+	for _, voter := range f.voters {
+		if list := f.reports[voter].List; list != nil {
+			r.lists[voter] = entriesOf(list)
+		}
+	}
+
+	r.reviewClaims()
+	changes, omitted := r.compare(r.majority())
+	due := r.scheduleRemovals(omitted, changes)
+	r.apply(changes, due, omitted)
+	r.applyClaims()
+
+	d := decision{list: f.agreed, count: r.count, pending: r.pending, omissions: r.omissions, concerned: r.concerned}
+	if r.changed {
+		d.list = r.listed.list()
+	}
+	d.pending.Leaving = slices.DeleteFunc(d.pending.Leaving, func(l state.Leaver) bool { return r.listed[l.Name].peer == nil })
+	return d
+}
+
+// ruling makes one decision.
+type ruling struct {
+	facts
+	lists map[string]entries // of the voters that have reported one
+
+	listed    entries // the cluster's list, with the changes so far
+	changed   bool
+	count     state.ListCount
+	pending   state.ListPending
+	omissions map[string]omission
+	concerned []string
+}
+
+func (f facts) runs(name string) bool {
+	_, ok := f.reports[name]
+	return ok
+}
+
+// isSilent reports whether a node has a seat in the count, and agrees with nothing.
+func (f facts) isSilent(name string) bool {
+	r := f.reports[name]
+	return !r.None && (r.List == nil || r.Behind)
+}
+
+// objects reports whether a listed node runs, and its own list disagrees with this entry for it, or may.
+func (r *ruling) objects(name string, e entry) bool {
+	report := r.reports[name]
+	switch {
+	case r.listed[name].peer == nil || !r.runs(name) || report.None || mutation.Bug(mutation.IgnoreVeto):
+		return false
+	case report.List == nil:
+		return true
+	}
+
+	own, err := report.List.Get(name)
+	return err == nil && peerEntry(own).place() != e.place()
+}
+
+// isBacked reports whether a voter's list has a peer in this place.
+func (r *ruling) isBacked(name, place string) bool {
+	return slices.ContainsFunc(r.voters, func(voter string) bool { return r.lists[voter][name].place() == place })
+}
+
+// reviewClaims keeps the claims that the list still has, and that the count has not confirmed. A claim
+// that no voter backs any more stands for the last count of its entry, so the majority then changes it.
+func (r *ruling) reviewClaims() {
+	undecided := r.count.Counted == nil || slices.ContainsFunc(r.voters, r.isSilent)
+	for name, hash := range r.last.Claimed {
+		switch place := placeOf(hash); {
+		case place != r.listed[name].place() || place == placeOf(r.count.Counted[name]):
+		case undecided || r.isBacked(name, place):
+			r.count.Claimed[name] = hash
+		default:
+			r.count.Counted[name] = hash
+		}
+	}
+}
+
+// majority returns the entries on which most seats agree, with the zero entry for those that they omit.
+func (r *ruling) majority() entries {
+	seats, names := 0, r.listed.hashes()
+	maps.Copy(names, r.count.Counted)
+	var lists []entries
+	for _, voter := range r.voters {
+		if r.reports[voter].None {
+			continue
+		}
+		if seats++; !r.isSilent(voter) {
+			lists = append(lists, r.lists[voter])
+			maps.Copy(names, r.lists[voter].hashes())
+		}
+	}
+
+	result := make(entries)
+	for name := range names {
+		same, placed := make(map[string]int), make(map[string]int)
+		for _, list := range lists {
+			e := list[name]
+			same[e.hash]++
+			placed[e.place()]++
+
+			if 2*same[e.hash] > seats {
+				result[name] = e
+				break
+			}
+			// Lists may differ in descriptions, such as a time stamp, and still agree on a new place.
+			if 2*placed[e.place()] > seats && e.place() != placeOf(r.count.Counted[name]) {
+				result[name] = e
+			}
+		}
+	}
+	return result
+}
+
+// compare returns what has changed since the last count: the entries that may apply now, and the
+// omitted peers, sorted. It records the results that need no change of the list.
+func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
+	changes = make(entries)
+
+	// A voter on its way out may be the only one whose list has not followed a command yet.
+	settled := !slices.ContainsFunc(r.voters, func(voter string) bool { return r.listed[voter].peer == nil })
+	if r.count.Counted == nil { // the first count changes nothing, so it must not be a partial one
+		r.pending.Awaited = r.awaited()
+		if settled && len(r.pending.Awaited) == 0 && len(r.lists) > 0 {
+			r.count.Counted = entries{}.with(majority).hashes()
+		}
+		return changes, nil
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(majority)) {
+		e, counted, listed := majority[name], r.count.Counted[name], r.listed[name]
+		if mutation.Bug(mutation.UndoCommands) {
+			counted = listed.hash
+		}
+
+		moves := e.place() != listed.place()
+		switch {
+		case e.hash == counted:
+		case e.hash == listed.hash, moves && e.place() == placeOf(counted): // a new description undoes no command
+			if settled {
+				r.record(name, e)
+			}
+		case e.hash == "" && isPeer(name):
+			omitted, r.concerned = append(omitted, name), append(r.concerned, name)
+		case moves && r.objects(name, e):
+			r.concerned = append(r.concerned, name)
+		default:
+			changes[name], r.concerned = e, append(r.concerned, name)
+		}
+	}
+	return changes, omitted
+}
+
+// awaited returns the silent voters, sorted. There are none if the others show that the cluster runs without lists.
+func (r *ruling) awaited() []string {
+	if len(r.lists) == 0 && slices.ContainsFunc(r.voters, func(voter string) bool { return r.reports[voter].None }) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(slices.Values(r.voters)), func(voter string) bool { return !r.isSilent(voter) })
+}
+
+// record makes e the last count of its entry.
+func (r *ruling) record(name string, e entry) {
+	if r.count.Counted[name] = e.hash; e.hash == "" {
+		delete(r.count.Counted, name)
+	}
+}
+
+// scheduleRemovals returns the omitted peers that leave now. The others become pending.
+func (r *ruling) scheduleRemovals(omitted []string, changes entries) (due []string) {
+	staying := 0
+	for name, e := range r.listed.with(changes) {
+		if _, leaves := slices.BinarySearch(omitted, name); e.peer != nil && !leaves && r.runs(name) {
+			staying++
+		}
+	}
+
+	r.omissions = make(map[string]omission)
+	for _, name := range omitted {
+		o, known := r.facts.omissions[name]
+		if !known || o.runs != r.runs(name) {
+			o = omission{r.now, r.runs(name)}
+		}
+		r.omissions[name] = o
+
+		leaver := state.Leaver{Name: name}
+		switch end := o.since.Add(o.wait()); {
+		case slices.Contains(r.nonmembers, name) && (r.isSilent(name) || !r.objects(name, entry{})):
+			due = append(due, name)
+		case r.objects(name, entry{}):
+			leaver.Hold = state.HoldVeto
+		case staying < floor && !mutation.Bug(mutation.IgnoreFloor):
+			leaver.Hold = state.HoldFloor
+		default:
+			if leaver.Due = end.UTC().Truncate(time.Second); !r.now.Before(end) {
+				due = append(due, name)
+			}
+		}
+		if leaver.Hold != "" { // else the first node that recovers from an outage would remove the others
+			r.omissions[name] = omission{r.now, r.runs(name)}
+		}
+		r.pending.Leaving = append(r.pending.Leaving, leaver)
+	}
+	return due
+}
+
+func (o omission) wait() time.Duration {
+	switch {
+	case mutation.Bug(mutation.RemoveAtOnce):
+		return 0
+	case o.runs || mutation.Bug(mutation.RebootRemoves):
+		return runningWait
+	}
+	return stoppedWait
+}
+
+// apply removes the due peers, and makes the changes that lead to a valid list.
+func (r *ruling) apply(changes entries, due, omitted []string) {
+	removals := make(entries)
+	for _, name := range due {
+		removals[name] = entry{}
+	}
+	if r.try(merged(removals, changes), omitted) == nil { // together first, because entries may exchange their places
+		return
+	}
+
+	_ = r.try(removals, omitted) // fails only if no peer would remain
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		e := changes[name]
+		awaited := func(other string) bool {
+			old := r.listed[other].peer
+			return e.peer != nil && old != nil && collide(old, e.peer)
+		}
+		if err := r.try(entries{name: e}, omitted); err != nil && !slices.ContainsFunc(omitted, awaited) {
+			what := fmt.Sprintf("the metadata %.64q", e.key)
+			if e.peer != nil {
+				what = "the entry of " + name
+			}
+			r.pending.Conflicts = append(r.pending.Conflicts,
+				fmt.Sprintf("%s in most lists does not fit into the cluster's list: %s", what, phrase.Error(err)))
+		}
+		if len(r.pending.Conflicts) == maxConflicts {
+			return
+		}
+	}
+}
+
+// maxConflicts bounds the work and the text that a list causes whose entries do not fit.
+const maxConflicts = 10
+
+func merged(a, b entries) entries {
+	all := maps.Clone(a)
+	maps.Copy(all, b)
+	return all
+}
+
+// try makes and records these changes if the result is valid. An entry takes the PID or the address of
+// an omitted peer at once if that node has stopped, or if it is that node with a new name.
+func (r *ruling) try(changes entries, omitted []string) error {
+	if len(changes) == 0 {
+		return nil
+	}
+
+	all := maps.Clone(changes)
+	for _, name := range omitted {
+		old := r.listed[name].peer
+		for _, e := range changes {
+			if old != nil && e.peer != nil && collide(old, e.peer) && (!r.runs(name) || renames(old, e.peer)) {
+				all[name] = entry{}
+			}
+		}
+	}
+
+	next := r.listed.with(all)
+	if err := next.list().Validate(); err != nil {
+		return err
+	}
+	r.listed, r.changed = next, true
+	for name, e := range all {
+		r.record(name, e)
+	}
+	return nil
+}
+
+// applyClaims lists each starting node where it runs, if one voter's list has it there. A node that
+// was removed does not return in this way.
+func (r *ruling) applyClaims() {
+	for _, name := range slices.Sorted(maps.Keys(r.reports)) {
+		report := r.reports[name]
+		if report.Claim == nil || sameEndpoint(r.listed[name].peer, report.Claim) {
+			continue
+		}
+		claim := peerEntry(report.Claim)
+		if !r.isBacked(name, claim.place()) {
+			continue
+		}
+
+		changes, moves, belongs := entries{name: claim}, r.listed[name].peer != nil, false
+		own := entriesOf(report.List)
+		for other, e := range r.listed {
+			switch {
+			case other == name || e.peer == nil:
+			case renames(e.peer, claim.peer):
+				changes[other], moves = entry{}, true
+			case own[other].place() == e.place():
+				belongs = true // to this cluster, and not to another one at a reused address
+			}
+		}
+
+		if next := r.listed.with(changes); (moves || report.New && belongs) && next.list().Validate() == nil {
+			r.listed, r.changed, r.count.Claimed[name] = next, true, claim.hash
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package peerlist
+
+import (
+	"context"
+	"time"
+
+	"github.com/kith-go/kith/internal/base/wakeup"
+)
+
+const (
+	// refetchPause is the time between two requests to a server while lists differ.
+	refetchPause = 15 * time.Second
+	// newcomerPause is the least time between two requests that unlisted nodes cause.
+	newcomerPause = time.Second
+)
+
+// NoteUnlisted says that an unlisted node asks to be admitted, and whether it has just begun to. It
+// probably has a newer list than this node. NoteUnlisted does not block.
+func (r *Reconciler) NoteUnlisted(begins bool) {
+	if begins {
+		wakeup.Signal(r.fetchNow)
+		wakeup.Signal(r.recount)
+	} else {
+		wakeup.Signal(r.fetchSoon)
+	}
+}
+
+// fetch asks the server before its interval is over, so that all voters get a new list within seconds.
+// It blocks until ctx ends.
+func (r *Reconciler) fetch(ctx context.Context) {
+	server := r.source.Syncer
+	for {
+		select {
+		case <-r.fetchNow:
+		case <-r.fetchSoon:
+			select {
+			case <-r.fetchNow:
+			case <-time.After(refetchPause - time.Since(server.State().LastAttempt)):
+			case <-ctx.Done():
+			}
+		case <-ctx.Done():
+		}
+
+		if ctx.Err() == nil && server.State().Failures == 0 { // else Syncer.Run decides when to ask
+			_ = server.Once(ctx) // Source.Follow reports a failure
+		}
+		if !wakeup.Sleep(ctx, newcomerPause) {
+			return
+		}
+	}
+}

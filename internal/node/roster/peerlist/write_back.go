@@ -1,0 +1,132 @@
+package peerlist
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/peers"
+)
+
+// WriteBack makes this node's file follow the agreed list. path is "" for a node without a list of its own,
+// which only remembers the agreed one for its next start. It must be called before the first Edit.
+func (r *Reconciler) WriteBack(path string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.file, r.listless = path, path == ""
+}
+
+// Adopt takes the agreed list as that of a node that has none of its own, and creates the file. It blocks for the disk.
+func (r *Reconciler) Adopt(list *peers.Peers) error {
+	r.save(Base{Read: list, Agreed: r.LastAgreed()}) // that has the addresses of the members in this node's state
+	if r.file != "" {
+		if err := list.Dump(r.file); err != nil {
+			return fmt.Errorf("kith: %w", err)
+		}
+	}
+	return r.Edit(list)
+}
+
+// readFile reads the file that this node also writes. If it is not usable, the former content counts.
+func (r *Reconciler) readFile() {
+	if r.file == "" {
+		return
+	}
+	if list, err := loadFile(r.file); err == nil && r.check(list) == nil {
+		r.setOwn(list)
+	}
+}
+
+// setOwn takes content of the file that this node also writes.
+func (r *Reconciler) setOwn(list *peers.Peers) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if r.own == r.standIn || !Same(r.own, list) {
+		r.own = list
+		r.checkOwn()
+		wakeup.Signal(r.recount)
+	}
+}
+
+// writeBack makes the own list follow the agreed one, and reports whether it has written the file. After
+// a failure, the next change of either list tries again.
+func (r *Reconciler) writeBack(ctx context.Context, agreed *peers.Peers) bool {
+	r.mu.Lock()
+	if r.listless {
+		r.own = agreed
+	}
+	r.written = cmp.Or(r.written, r.base.Agreed, r.base.Read, r.own)
+	r.mu.Unlock()
+	if r.file == "" || Same(r.written, agreed) {
+		return false
+	}
+
+	lock, err := safefile.LockDir(ctx, filepath.Dir(r.file))
+	if err == nil {
+		defer lock.Close()
+		err = r.updateFile(agreed)
+	}
+	if err != nil {
+		r.log.Warn("cannot write the agreed peers list to the peers file", "path", r.file, "error", err)
+		return false
+	}
+	r.written = agreed
+	return true
+}
+
+// updateFile writes the entries that the cluster has changed. The others may be edits that wait for
+// further voters.
+func (r *Reconciler) updateFile(agreed *peers.Peers) error {
+	next := agreed
+	file, err := loadFile(r.file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	default:
+		before, now, changes := entriesOf(r.written), entriesOf(agreed), make(entries)
+		for name := range before.with(now) {
+			if before[name].hash != now[name].hash {
+				changes[name] = now[name]
+			}
+		}
+		if edited := entriesOf(file).with(changes).list(); edited.Validate() == nil {
+			next = edited
+		}
+		next = Rewrite(file, next)
+	}
+
+	if err != nil || !Same(file, next) {
+		if err := next.Dump(r.file); err != nil {
+			return err
+		}
+		r.log.Info("wrote the agreed peers list to the peers file", "path", r.file)
+	}
+	r.setOwn(next)
+	return nil
+}
+
+// Rewrite returns a copy of list with the order, the shape and the unknown keys of a file.
+func Rewrite(file, list *peers.Peers) *peers.Peers {
+	next := file.Clone()
+	next.Peers = nil
+	if !sameInfo(file, list) {
+		next.Info = list.Clone().Info
+	}
+
+	unplaced := ByName(list)
+	for _, p := range slices.Concat(file.Peers, list.Sorted()) {
+		if now := unplaced[p.Name]; now != nil {
+			next.Peers = append(next.Peers, now.Clone())
+			delete(unplaced, p.Name)
+		}
+	}
+	return next
+}
