@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kith-go/kith/internal/raft/usage"
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -14,11 +14,11 @@ import (
 
 	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/base/wakeup"
-	"github.com/kith-go/kith/internal/raft/usage"
 )
 
 // maxRequests limits the key reads that a client has in progress, and separately its writes. Each

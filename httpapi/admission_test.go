@@ -10,8 +10,8 @@ import (
 
 	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/fair"
-	"github.com/kith-go/kith/internal/raft/usage"
 	virtual "github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kv"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kith-go/kith/internal/raft/usage"
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/kithtype"
 )
 

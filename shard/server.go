@@ -11,9 +11,9 @@ import (
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/api/origin"
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/usage"
 	"github.com/kith-go/kith/transport"
 )
 

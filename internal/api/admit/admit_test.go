@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/admit"
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/raft/usage"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/raft/usage"
 )
 
 var errNoTurn = fmt.Errorf("%w: too many earlier requests are still in progress", outcome.ErrOverloaded)

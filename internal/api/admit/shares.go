@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/raft/usage"
 )
 
 // Shares bounds the requests in progress. Each request takes a place. A client gets another place

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/internal/raft/usage"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )

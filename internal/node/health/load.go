@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/phrase"
-	"github.com/kith-go/kith/internal/raft/usage"
 	"github.com/kith-go/kith/kithtype"
 )
 

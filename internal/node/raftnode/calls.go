@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
@@ -16,7 +17,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/raft/usage"
 )
 
 // Propose commits a command and returns its result. Like all calls, it waits for the bootstrap first, until ctx ends.
