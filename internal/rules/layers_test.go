@@ -15,7 +15,9 @@ var layers = []struct{ name, folders string }{
 	{"node", "internal/node"},
 	{"features", "shard cron service gateway client internal/api internal/testutil/replicatest"},
 	{"primitives", "kv lock group transport membership peers"},
-	{"foundation", "internal kithtype clusterkey"},
+	{"raft", "internal/raft"},
+	{"net", "internal/net"},
+	{"base", "internal/base internal/mutation internal/rules internal/testutil kithtype clusterkey"},
 }
 
 // layerOf returns the index of the layer of a directory, -1 if it has none.
