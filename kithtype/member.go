@@ -18,7 +18,7 @@ const (
 	StatusLeaving
 	// StatusLeft: the member left on purpose.
 	StatusLeft
-	// StatusFailed: the member stopped answering and did not refute the
+	// StatusFailed: the member has crashed, or it stopped answering and did not refute the
 	// suspicion in time. It may be dead, paused or cut off.
 	StatusFailed
 )

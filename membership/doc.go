@@ -18,13 +18,15 @@
 // others to probe it if there is no answer, suspects it, and declares it failed unless it refutes the suspicion in
 // time. [Timing] has the formula: about three seconds in a cluster of up to ten nodes. This package adds:
 //
+//   - Crashes: a member whose process is known to have ended fails at once; see [Gossip.Crashed].
+//   - Announcements: in a small cluster, a node tells each member directly that it starts or leaves.
 //   - Seed peers: the peers of the list are dialled until they are met, and again whenever they are
 //     lost or restart unnoticed, with backoff and without end. So partitions heal, however long they
 //     last.
 //   - Observers: members that no list has. They are forgotten as soon as they leave or fail. A node
 //     that is not probed any more introduces itself again, so they return after a partition, too.
-//   - Incarnations: every start draws a new [Incarnation], so that a node that restarts faster than
-//     gossip notices is reported as [Restarted].
+//   - Incarnations: every start draws a new [Incarnation], so that a node that restarts before its
+//     end is noticed is reported as [Restarted].
 //   - One node per name: a second live node with a name in use is refused; see [NameTakenError].
 //   - Reachability: a member that others see alive and this node cannot dial is reported as alive
 //     and unreachable, with the reason.

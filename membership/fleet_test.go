@@ -189,9 +189,8 @@ func TestMoveHeardBeforeDeath(t *testing.T) {
 			return n
 		}
 		declareDead := func(on *fleetNode) {
-			if err := on.declareDead("mover"); err != nil {
-				t.Fatal(err)
-			}
+			m, _ := on.Member("mover")
+			on.Crashed(m.Name, m.Incarnation)
 			time.Sleep(time.Second)
 		}
 
@@ -245,9 +244,7 @@ func TestUnprobedNodeIntroducesItself(t *testing.T) {
 
 		peer, observer := nodes[0], nodes[1]
 		observer.deaf.Store(true)
-		if err := peer.declareDead("observer"); err != nil {
-			t.Fatal(err)
-		}
+		peer.Crashed("observer", observer.id.Incarnation)
 		time.Sleep(3 * time.Second) // until the peer no longer repeats that
 		observer.deaf.Store(false)
 		if _, known := peer.Member("observer"); known {

@@ -86,6 +86,7 @@ func TestSeedPeers(t *testing.T) {
 		t.Error("an attempt at the old address counts against the new one")
 	}
 	c.record(moved, refused, now)
+	c.review()
 	c.due(now, func(name string) bool { return name == "a" }, 5)
 	if s := c.states(); s[0].Attempts != 0 || s[0].LastError != nil {
 		t.Errorf("a peer that was met keeps its failures: %+v", s[0])

@@ -24,7 +24,7 @@ const (
 	StatusLeaving = kithtype.StatusLeaving
 	// StatusLeft: the member left on purpose.
 	StatusLeft = kithtype.StatusLeft
-	// StatusFailed: the member stopped answering and did not refute the
+	// StatusFailed: the member has crashed, or it stopped answering and did not refute the
 	// suspicion in time. It may be dead, paused or cut off.
 	StatusFailed = kithtype.StatusFailed
 )
@@ -100,8 +100,8 @@ const (
 	Joined ChangeKind = iota + 1
 	// Returned: a member that had left or failed is alive again.
 	Returned
-	// Restarted: a member that was alive is alive in another incarnation. It restarted faster than
-	// failures are detected.
+	// Restarted: a member that was alive is alive in another incarnation. It has restarted before its
+	// end was noticed. Otherwise it has Failed or Left, and then Returned.
 	Restarted
 	// Updated: its tags, zone, precedence, version or address changed. Only [Gossip.WatchTags]
 	// reports a change of tags alone.
@@ -110,7 +110,7 @@ const (
 	Leaving
 	// Left: it left on purpose.
 	Left
-	// Failed: it stopped answering.
+	// Failed: it has crashed, or stopped answering.
 	Failed
 	// Unreachable: this node's own attempt to reach it failed; see Member.Unreachable.
 	Unreachable

@@ -205,8 +205,9 @@ func (t *memberTable) get(name string) (Member, bool) {
 	return m.clone(), ok
 }
 
-func (t *memberTable) anyOtherAlive() bool {
-	return slices.ContainsFunc(t.snapshot(), func(m Member) bool { return !m.Local && m.Status == StatusAlive })
+// othersAlive returns the members that are alive, without this node.
+func (t *memberTable) othersAlive() []Member {
+	return slices.DeleteFunc(t.snapshot(), func(m Member) bool { return m.Local || m.Status != StatusAlive })
 }
 
 func (t *memberTable) snapshot() []Member {

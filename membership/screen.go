@@ -115,7 +115,8 @@ func checkStream(r *bufio.Reader) error {
 	case err != nil:
 		return err
 	case kind == stateMessageType:
-		return checkState(codec.NewDecoder(r, new(codec.MsgpackHandle)))
+		_, err := decodeState(codec.NewDecoder(r, new(codec.MsgpackHandle)))
+		return err
 	case kind == pingMessageType, kind == ackMessageType, kind == errorMessageType:
 		return nil
 	}
@@ -140,23 +141,26 @@ type nodeState struct {
 	Vsn         []uint8
 }
 
-func checkState(d *codec.Decoder) error {
+// decodeState reads the message with the state of all members, after its type.
+func decodeState(d *codec.Decoder) ([]nodeState, error) {
 	var header stateHeader
 	if err := d.Decode(&header); err != nil {
-		return err
+		return nil, err
 	}
 	if header.UserStateLen != 0 {
-		return errors.New("unexpected user state in gossip")
+		return nil, errors.New("unexpected user state in gossip")
 	}
 
+	var nodes []nodeState
 	for range header.Nodes {
 		var node nodeState
 		if err := d.Decode(&node); err != nil {
-			return err
+			return nil, err
 		}
 		if len(node.Vsn) < versionsPerNode {
-			return fmt.Errorf("the gossip about %.40q lacks protocol versions", node.Name)
+			return nil, fmt.Errorf("the gossip about %.40q lacks protocol versions", node.Name)
 		}
+		nodes = append(nodes, node)
 	}
-	return nil
+	return nodes, nil
 }

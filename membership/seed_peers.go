@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"container/heap"
 	"errors"
 	"math/rand/v2"
 	"net/netip"
@@ -57,11 +58,16 @@ func retryAfter(n int, err error) time.Duration {
 	return d - time.Duration(rand.Int64N(int64(d/4)))
 }
 
-// seedPeers holds the seed peers and when to dial each again.
+// seedPeers holds the seed peers and when to dial each again. The cost of a failed attempt does not
+// depend on their number; only a review visits them all.
 type seedPeers struct {
-	mu      sync.Mutex // guards entries
-	entries map[string]*seedEntry
-	changed chan struct{} // capacity 1: entries or a member's status changed
+	changed chan struct{} // capacity 1: a review is due
+
+	mu       sync.Mutex // guards the fields below
+	entries  map[string]*seedEntry
+	reviewed bool      // waiting and untried are up to date
+	waiting  seedQueue // the entries that are neither met nor being dialled
+	untried  int
 }
 
 type seedEntry struct {
@@ -69,6 +75,20 @@ type seedEntry struct {
 	dialling  bool
 	tried     bool // an attempt has ended
 	restarted bool // it is due even if gossip sees it alive
+}
+
+// seedQueue is a heap of entries, by NextTry.
+type seedQueue []*seedEntry
+
+func (q seedQueue) Len() int           { return len(q) }
+func (q seedQueue) Less(i, j int) bool { return q[i].NextTry.Before(q[j].NextTry) }
+func (q seedQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
+func (q *seedQueue) Push(e any)        { *q = append(*q, e.(*seedEntry)) }
+
+func (q *seedQueue) Pop() any {
+	last := (*q)[len(*q)-1]
+	*q = (*q)[:len(*q)-1]
+	return last
 }
 
 func newSeedPeers() *seedPeers {
@@ -88,6 +108,18 @@ func (s *seedPeers) set(peers []SeedPeer) {
 		next[peer.Name] = &seedEntry{SeedPeerState: SeedPeerState{SeedPeer: peer}}
 	}
 	s.entries = next
+	s.reviewLocked()
+}
+
+// review makes the next call of due check for each peer whether it is met.
+func (s *seedPeers) review() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reviewLocked()
+}
+
+func (s *seedPeers) reviewLocked() {
+	s.reviewed = false
 	wakeup.Signal(s.changed)
 }
 
@@ -97,6 +129,7 @@ func (s *seedPeers) postpone(name string, now time.Time) {
 	defer s.mu.Unlock()
 	if e := s.entries[name]; e != nil {
 		e.NextTry = now.Add(pendingRetry)
+		s.reviewLocked()
 	}
 }
 
@@ -109,7 +142,7 @@ func (s *seedPeers) noteRestart(name string, now time.Time) {
 	if e := s.entries[name]; e != nil && !e.restarted {
 		// Usually gossip is faster. The random part keeps the observers of a fleet apart.
 		e.restarted, e.NextTry = true, now.Add(pendingRetry+rand.N(pendingRetry))
-		wakeup.Signal(s.changed)
+		s.reviewLocked()
 	}
 }
 
@@ -137,38 +170,56 @@ func (s *seedPeers) names() map[string]bool {
 	return names
 }
 
-// due returns at most n peers to dial now, marks them as being dialled, and returns when the next one
-// will be due (zero: none). It resets the state of peers that need no dialling.
+// due returns at most n peers to dial now, and marks them as being dialled. It also returns when the
+// next peer will be due. That time is zero if no peer waits, or if one only waits for its turn.
 func (s *seedPeers) due(now time.Time, met func(name string) bool, n int) (ready []SeedPeer, next time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !s.reviewed {
+		s.rebuildLocked(met)
+	}
+
+	for len(s.waiting) > 0 {
+		e := s.waiting[0]
+		switch {
+		case met(e.Name) && !e.restarted:
+			s.reviewLocked()
+		case now.Before(e.NextTry):
+			return ready, e.NextTry
+		case len(ready) == n:
+			return ready, time.Time{}
+		default:
+			e.dialling = true
+			ready = append(ready, e.SeedPeer)
+		}
+		heap.Pop(&s.waiting)
+	}
+	return ready, time.Time{}
+}
+
+// rebuildLocked resets the state of the peers that are met, and queues the others.
+func (s *seedPeers) rebuildLocked(met func(name string) bool) {
+	s.reviewed, s.waiting, s.untried = true, nil, 0
 	for name, e := range s.entries { // in random order, so that not all nodes dial the same one first
 		switch {
 		case e.dialling:
 		case met(name) && !e.restarted:
-			e.SeedPeerState = SeedPeerState{SeedPeer: e.SeedPeer}
-			e.tried = true
-		case !now.Before(e.NextTry) && len(ready) < n:
-			e.dialling = true
-			ready = append(ready, e.SeedPeer)
-		case !now.Before(e.NextTry): // after one of the current attempts
-		case next.IsZero() || e.NextTry.Before(next):
-			next = e.NextTry
+			e.SeedPeerState, e.tried = SeedPeerState{SeedPeer: e.SeedPeer}, true
+		default:
+			s.waiting = append(s.waiting, e)
+		}
+		if !e.tried {
+			s.untried++
 		}
 	}
-	return ready, next
+	heap.Init(&s.waiting)
 }
 
-// allTried reports whether an attempt has ended for each peer.
+// allTried reports whether an attempt has ended for each peer. It must follow a call of due.
 func (s *seedPeers) allTried() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, e := range s.entries {
-		if !e.tried {
-			return false
-		}
-	}
-	return true
+	return s.untried == 0
 }
 
 // record records the result of an attempt and returns the number of failures in a row.
@@ -176,18 +227,23 @@ func (s *seedPeers) record(peer SeedPeer, err error, now time.Time) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.entries[peer.Name]
-	if e == nil || e.SeedPeer != peer {
-		return 0
+	if e == nil || e.SeedPeer != peer || !e.dialling {
+		return 0 // the entry was replaced meanwhile
+	}
+	if !e.tried {
+		s.untried--
 	}
 	e.dialling, e.tried, e.restarted = false, true, false
 	if err == nil {
 		// Try again if gossip does not report it as alive soon.
 		e.SeedPeerState = SeedPeerState{SeedPeer: peer, NextTry: now.Add(pendingRetry)}
+		s.reviewLocked()
 		return 0
 	}
 	e.Attempts++
 	e.LastTry, e.LastError = now, err
 	e.NextTry = now.Add(retryAfter(e.Attempts, err))
+	heap.Push(&s.waiting, e)
 	return e.Attempts
 }
 

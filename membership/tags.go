@@ -103,7 +103,7 @@ func (g *Gossip) announceTags() {
 			case <-g.ctx.Done():
 				return
 			}
-			_ = g.list.UpdateNode(time.Nanosecond) // the broadcast outlasts the timeout; 0 would wait for it
+			_ = g.list.UpdateNode(noWait)
 			<-g.joining
 
 			if !wakeup.Sleep(g.ctx, tagsInterval) {
