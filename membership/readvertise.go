@@ -113,6 +113,7 @@ func newReplaceableList(config *memberlist.Config) (*replaceableList, error) {
 func (l *replaceableList) replace() error {
 	next, config := &listInstance{events: l.config.Events}, l.config
 	config.Events = next
+	limitSuspicions(&config)
 
 	var err error
 	if next.Memberlist, err = memberlist.Create(&config); err != nil {
