@@ -216,7 +216,21 @@ func TestDrainHandlesAcceptedMessages(t *testing.T) {
 	})
 }
 
-func TestIdleDrainTakesNoTime(t *testing.T) {
+func TestDrainHandlesFirstMessageInFlight(t *testing.T) {
+	onSlowLink(t, func(t *testing.T, alpha, bravo *transport.Messenger) {
+		got := make(chan []byte, 1)
+		noError(t, bravo.Handle("note", record(got)))
+		noError(t, alpha.Send(t.Context(), "bravo", "note", nil))
+
+		bravo.Drain(t.Context())
+		bravo.Close()
+		if len(got) == 0 {
+			t.Error("the message is lost")
+		}
+	})
+}
+
+func TestIdleDrainTakesOneRoundTrip(t *testing.T) {
 	onSlowLink(t, func(t *testing.T, alpha, bravo *transport.Messenger) {
 		fetch(t, alpha, bravo, 1, 1)()
 		noError(t, alpha.Send(t.Context(), "bravo", "fetch", nil))
@@ -224,7 +238,7 @@ func TestIdleDrainTakesNoTime(t *testing.T) {
 
 		begun := time.Now()
 		bravo.Drain(t.Context())
-		if took := time.Since(begun); took != 0 {
+		if took := time.Since(begun); took > 50*time.Millisecond {
 			t.Errorf("Drain takes %v", took)
 		}
 	})

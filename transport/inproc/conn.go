@@ -29,7 +29,7 @@ type parcel struct {
 	head, body []byte
 	class      transport.Class
 	due        time.Time
-	arrive     func() // if not nil, the parcel is not a packet but a step of Flush
+	arrive     func() // if not nil, the parcel is not a packet but a hang-up, or a step of Flush
 }
 
 func newConn(e *Engine, r transport.Remote) *conn {
@@ -175,11 +175,6 @@ func (c *conn) run() {
 			return
 		case <-ended:
 			c.engine.awaitProcessor(c.engine.ctx)
-			if context.Cause(c.ctx) == errHungUp && path == working { // after what was sent before
-				for wait := c.deliver(receiver); wait > 0; wait = c.deliver(receiver) {
-					time.Sleep(wait)
-				}
-			}
 			receiver.Closed(context.Cause(c.ctx))
 			return
 		}
@@ -189,12 +184,15 @@ func (c *conn) run() {
 	}
 }
 
-// hangUp closes the connection. The other end notices unless this machine has no power.
+// hangUp closes the connection. The other end learns of that as it would of a packet, unless this
+// machine has no power.
 func (c *conn) hangUp(cause error) {
 	c.end(cause)
+
 	c.engine.net.mu.Lock()
-	defer c.engine.net.mu.Unlock()
-	if !c.engine.off {
-		c.other.end(errHungUp)
+	off := c.engine.off
+	c.engine.net.mu.Unlock()
+	if !off {
+		c.afterQueue(func() { c.other.end(errHungUp) })
 	}
 }
