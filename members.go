@@ -15,6 +15,9 @@ import (
 // check its Status. Observers are an exception: they are included only while they run. A new
 // observer appears within seconds, even if hundreds start at once. Members omits a peer that this
 // node has not heard of during its current run; [Node.Peers] has the nodes that should exist.
+//
+// A node whose crash the voters detect is shown as failed within milliseconds; see
+// Config.NoCrashDetection. A silent node takes a few seconds; see [membership.Timing].
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows, as a series of views. The first view has the current
@@ -86,4 +89,9 @@ func (n *Node) awaitConflict() {
 func (n *Node) alive(name string) bool {
 	m, _ := n.gossip.Member(name)
 	return m.Status == membership.StatusAlive
+}
+
+// crashed passes a crash that consensus has detected on to gossip.
+func (n *Node) crashed(name string, incarnation uint64) {
+	n.gossip.Crashed(name, membership.Incarnation(incarnation))
 }

@@ -23,19 +23,35 @@ func (c *Cluster) Await(what string, ok func() bool) {
 // AwaitAlive waits until every running node sees every other one as alive and reachable.
 func (c *Cluster) AwaitAlive() {
 	c.t.Helper()
-	c.Await("all running nodes see each other as alive", func() bool {
-		nodes := c.Nodes()
-		for _, viewer := range nodes {
-			view := membership.View{Members: viewer.Members()}
-			for _, node := range nodes {
-				m, _ := view.Find(node.Name())
-				if m.Status != membership.StatusAlive || m.Unreachable || m.Incarnation != node.Status().Incarnation {
-					return false
-				}
+	c.Await("all running nodes see each other as alive", c.allAlive)
+}
+
+func (c *Cluster) allAlive() bool {
+	nodes := c.Nodes()
+	starts := make([]membership.Incarnation, len(nodes))
+	for i, node := range nodes {
+		starts[i] = node.Status().Incarnation
+	}
+
+	for _, viewer := range nodes {
+		view := membership.View{Members: viewer.Members()}
+		for i, node := range nodes {
+			if m, _ := view.Find(node.Name()); m.Status != membership.StatusAlive || m.Unreachable || m.Incarnation != starts[i] {
+				return false
 			}
 		}
-		return true
-	})
+	}
+	return true
+}
+
+// meetingTime limits awaitMeeting. The options of a test may keep its nodes apart on purpose.
+const meetingTime = 2 * time.Second
+
+// awaitMeeting gives the first nodes time to meet, because a majority can be ready before that.
+func (c *Cluster) awaitMeeting() {
+	for began := time.Now(); !c.allAlive() && time.Since(began) < meetingTime; {
+		time.Sleep(c.poll)
+	}
 }
 
 // AwaitSeen waits until all other running nodes see the node called name with a status; 0 means

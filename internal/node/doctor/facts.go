@@ -15,8 +15,9 @@ import (
 func (m *Monitor) consensusFacts() *health.Node {
 	raft := m.Raft.Status()
 	return &health.Node{
-		Checkup: m.diskFacts(&raft),
-		StuckTo: m.stuckWrites.to(),
+		Checkup:     m.diskFacts(&raft),
+		StuckTo:     m.stuckWrites.to(),
+		JustStarted: m.Raft.HasJustStarted(),
 	}
 }
 

@@ -21,6 +21,10 @@ func missingPeers(list *peers.Peers, members []membership.Member, seeds []member
 	for i := range members {
 		byName[members[i].Name] = &members[i]
 	}
+	searches := make(map[string]membership.SeedPeerState, len(seeds))
+	for _, s := range seeds {
+		searches[s.Name] = s
+	}
 
 	for _, p := range list.Sorted() {
 		m, known := byName[p.Name]
@@ -32,21 +36,19 @@ func missingPeers(list *peers.Peers, members []membership.Member, seeds []member
 		if known {
 			out.Status, out.Stopped = m.Status, m.Status == membership.StatusLeft
 		}
-		i := slices.IndexFunc(seeds, func(c membership.SeedPeerState) bool { return c.Name == p.Name })
-		if i >= 0 && seeds[i].LastError != nil {
-			out.LastError, out.NotRunning = link.DescribeDialError(seeds[i].LastError)
-			out.Stopped = link.Refused(seeds[i].LastError)
-			out.Lookup, _ = errors.AsType[*net.DNSError](seeds[i].LastError)
+		search := searches[p.Name]
+		if search.LastError != nil {
+			out.LastError, out.NotRunning = link.DescribeDialError(search.LastError)
+			out.Stopped = link.Refused(search.LastError)
+			out.Lookup, _ = errors.AsType[*net.DNSError](search.LastError)
 		}
-		if out.Status == membership.StatusLeft && (out.LastError == "" || errors.Is(seeds[i].LastError, membership.ErrLeaving)) {
+		if out.Status == membership.StatusLeft && (out.LastError == "" || errors.Is(search.LastError, membership.ErrLeaving)) {
 			out.LastError, out.NotRunning = "it has stopped", true
 		}
 		if peerlist.HasVacated(p) {
 			out.LastError, out.NotRunning = "a new node has taken its address", true
 		}
-		if i >= 0 {
-			out.Attempts, out.LastTry, out.NextTry = seeds[i].Attempts, seeds[i].LastTry, seeds[i].NextTry
-		}
+		out.Attempts, out.LastTry, out.NextTry = search.Attempts, search.LastTry, search.NextTry
 		missing = append(missing, out)
 	}
 	return missing

@@ -111,6 +111,12 @@ func (n *Node) isDown(m kithtype.ConsensusMember) bool {
 	return n.isGone(m.Name) || !m.Connected || isStuck(m)
 }
 
+// mayBeStarting reports whether a voter that seems down may only have started later than this node.
+func (n *Node) mayBeStarting(name string) bool {
+	hasEnded := func(p MissingPeer) bool { return p.Name == name && p.Status != 0 }
+	return n.JustStarted && !slices.Contains(n.List.Gone, name) && !slices.ContainsFunc(n.Missing, hasEnded)
+}
+
 // leadership adds that there is no leader, or that the next failure stops writes. A stalled node
 // adds nothing: what it knows is old.
 func (d *diagnosis) leadership(n *Node) {
@@ -130,7 +136,7 @@ func (d *diagnosis) leadership(n *Node) {
 		if !n.isGone(m.Name) {
 			alive++
 		}
-		if n.isDown(m) {
+		if n.isDown(m) && !n.mayBeStarting(m.Name) {
 			down = append(down, m.Name)
 		}
 	}

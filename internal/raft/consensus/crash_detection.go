@@ -17,6 +17,7 @@ import (
 func (m *member) connected(id uint64, addr string, other link.Identity) {
 	m.detector.Connected(id, addr, other)
 	m.timer.Connected(m.now)
+	m.campaignAtStart()
 	if id == m.lead {
 		m.probeLost()
 	}
@@ -116,9 +117,15 @@ func (h crashHost) Restarted(id, incarnation uint64) {
 }
 
 func (h crashHost) Report(report crash.Report) bool {
-	switch m := h.m; {
-	case m.ignoresRefusals():
+	m := h.m
+	if m.ignoresRefusals() {
 		return false
+	}
+	if m.cfg.Crashed != nil && !h.Contact(report.Member).HasReported(report.Incarnation) {
+		m.cfg.Crashed(m.nodeName(report.Member), report.Incarnation)
+	}
+
+	switch {
 	case m.lead == raft.None || m.lead == report.Member || m.isLearner():
 	case m.leader != nil:
 		m.leader.crashReported(m.id, report)

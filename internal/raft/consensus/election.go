@@ -100,7 +100,21 @@ func (m *member) memberCrashed(id uint64, why string) {
 	m.history.lost = m.name(id) + " has crashed: " + why
 	m.forgetLeader()
 	m.timer.LeaderLost(m.electionFacts(), m.now)
-	m.runPlan(m.campaign.LeaderCrashed(m.standing(), m.electorate(), id))
+	m.runPlan(m.campaign.InTurn(m.standing(), m.electorate(), id))
+}
+
+// campaignAtStart spares a cluster that starts the election timeout. It is called for each new
+// connection, and does nothing once this node has seen a leader or another election. Voters that
+// have a leader ignore the campaign.
+func (m *member) campaignAtStart() {
+	if m.hadLeader.Load() || m.node.BasicStatus().GetTerm() != m.termAtStart {
+		return
+	}
+
+	voters := m.electorate()
+	if voters.IsMajority(func(id uint64) bool { p := m.peer(id); return p != nil && p.contact.Connected }) {
+		m.runPlan(m.campaign.InTurn(m.standing(), voters, raft.None))
+	}
 }
 
 // meetRival takes a request for a vote or a pre-vote.

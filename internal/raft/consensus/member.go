@@ -51,8 +51,8 @@ type member struct {
 	leader *leader
 	// proposeNext wakes the loop when the leader's queued batches or held commits have waited long enough.
 	proposeNext *time.Timer
-	// committedAtStart is the commit index that was on disk.
-	committedAtStart uint64
+	// committedAtStart and termAtStart are the commit index and the term that were on disk.
+	committedAtStart, termAtStart uint64
 	// hasReplayed is set when the log has been applied up to committedAtStart.
 	hasReplayed bool
 
@@ -154,7 +154,7 @@ func (m *member) open() error {
 		m.sizes.add(store.Size(e))
 	}
 
-	m.committedAtStart = m.store.Hard().Commit
+	m.committedAtStart, m.termAtStart = m.store.Hard().Commit, m.store.Hard().Term
 	m.snapshots = snapshots{logBytes: store.Size(m.store.Entries(base, m.store.LastIndex())...)}
 	if !m.store.InMemory() {
 		m.snapshots.notBefore = 2 * retryTicks // elections and calls are more urgent

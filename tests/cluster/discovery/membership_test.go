@@ -103,7 +103,7 @@ func TestRestartFasterThanGossip(t *testing.T) {
 			}
 		}()
 		time.Sleep(time.Second) // the next incarnation, taken from the clock, must be higher
-		c.Kill("bravo")
+		c.PowerOff("bravo")     // unlike a kill, this leaves no evidence
 		c.Restart("bravo")
 		c.AwaitAlive()
 		var kinds []string

@@ -17,8 +17,8 @@ const (
 	maxCampaigns = 12
 )
 
-// Campaign makes a voter campaign early after a crash of the leader or a split vote (S15). The zero
-// value has no campaign planned.
+// Campaign makes a voter campaign early: at its start, and after a crash of the leader or a split vote
+// (S15). The zero value has no campaign planned.
 type Campaign struct {
 	term     uint64 // the term whose leader is missing
 	attempts int
@@ -57,10 +57,10 @@ func (c Candidate) CompareLog(other Candidate) int {
 	return cmp.Or(cmp.Compare(c.LastTerm, other.LastTerm), cmp.Compare(c.LastIndex, other.LastIndex))
 }
 
-// LeaderCrashed plans this node's campaign. The remaining voters campaign one after another, in the
-// order of their IDs.
-func (c *Campaign) LeaderCrashed(s Standing, v Voters, leader uint64) Plan {
-	others := slices.DeleteFunc(slices.Sorted(slices.Values(v.Incoming)), func(id uint64) bool { return id == leader })
+// InTurn plans this node's campaign. The voters campaign one after another, in the order of their
+// IDs. crashed is the former leader, which has no turn, or 0 at a start.
+func (c *Campaign) InTurn(s Standing, v Voters, crashed uint64) Plan {
+	others := slices.DeleteFunc(slices.Sorted(slices.Values(v.Incoming)), func(id uint64) bool { return id == crashed })
 	rank := slices.Index(others, v.Self)
 	if rank < 0 {
 		return Plan{Wait: Never}

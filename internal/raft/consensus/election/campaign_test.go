@@ -34,7 +34,7 @@ func TestCampaign(t *testing.T) {
 				continue
 			case "crash":
 				fields.Set(t, &s, words[1:]...)
-				plan = c.LeaderCrashed(s, voters, 1)
+				plan = c.InTurn(s, voters, 1)
 			case "due":
 				fields.Set(t, &s, words[1:]...)
 				plan = c.Due(s)

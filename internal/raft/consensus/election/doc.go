@@ -27,6 +27,8 @@
 //   - A member that is writing its vote does not time out before the write has finished.
 //   - When the leader is known to have crashed, the voters campaign in the order of their IDs. Their
 //     campaigns start one response time apart. Each voter tries up to 12 times.
+//   - A voter that has just started does the same as soon as it is connected to a majority, unless it
+//     has seen a leader or a new term.
 //   - After a split vote, the candidate with the newest log campaigns again after one response
 //     time. With equal logs, the one with the lowest ID does. It also tries up to 12 times. If other
 //     voters can still decide the election, the candidate's wait is at least three times the delay.
