@@ -47,6 +47,12 @@ func (n *Node) Status() consensus.Status {
 	return s
 }
 
+// HasJustStarted: see [consensus.Replica.HasJustStarted].
+func (n *Node) HasJustStarted() bool {
+	replica := n.current()
+	return replica != nil && replica.HasJustStarted()
+}
+
 // addOwnObstacle adds this node to s.UndetectableCrashes if the sentinel of a voter would not show its
 // crash (S12).
 func (n *Node) addOwnObstacle(s *consensus.Status) {
