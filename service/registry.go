@@ -61,6 +61,8 @@ func (r *Registry) List(ctx context.Context) ([]View, error) {
 
 // Watch returns the instances of a service, and again after each change. A slow reader misses
 // views, but not the last one. It blocks as Get does before the first view, and ends when ctx ends.
+// With more than 16 instances, changes in quick succession share a view. That delays a change by a
+// millisecond for every four further instances, and by 250 ms at most.
 //
 // The watch outlasts outages. If its node or agent is cut off, silent or stopped, it repeats the
 // last view with [View.Stale] within about ten seconds, and returns a current one as soon as it

@@ -373,6 +373,29 @@ func TestFallback(t *testing.T) {
 	})
 }
 
+func TestBurstOfChangesSharesViews(t *testing.T) {
+	virtual(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+		const instances = 200
+		node := c.Node("alpha")
+		seen := watch(node)
+		for i := range instances {
+			register(t, node, service.Config{Address: fmt.Sprint("a:", i+1)})
+			time.Sleep(time.Millisecond)
+		}
+
+		time.Sleep(time.Second)
+		views := seen()
+		if last := strings.Fields(views[len(views)-1]); len(views) > instances/4 || len(last) != instances {
+			t.Errorf("there were %d views, and the last has %d instances", len(views), len(last))
+		}
+
+		register(t, node, service.Config{Address: "b:1"})
+		if time.Sleep(time.Millisecond); len(seen()) == 0 {
+			t.Error("a single change is delayed")
+		}
+	})
+}
+
 func TestSimilarNameWakesNoWatch(t *testing.T) {
 	virtual(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		node := c.Node("alpha")

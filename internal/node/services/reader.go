@@ -9,8 +9,10 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kith-go/kith/internal/api/registration"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -59,6 +61,14 @@ func (r Reader) List(ctx context.Context, stale bool) ([]service.View, error) {
 	return views, nil
 }
 
+// viewPause returns the time after a view of n instances in which a watch collects changes for the
+// next view. A view costs time in proportion to n, so a burst of changes takes the same share of a
+// processor in a service of any size.
+func viewPause(n int) time.Duration {
+	const small, perInstance, longest = 16, 250 * time.Microsecond, 250 * time.Millisecond
+	return min(time.Duration(max(0, n-small))*perInstance, longest)
+}
+
 // Watch returns a service as Get does, and again after each change, and after each value of
 // staleness, which may be nil. That value becomes View.Stale. An error is the last element; it is
 // the cause of ctx if that ends.
@@ -68,10 +78,14 @@ func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) i
 		defer cancel()
 
 		var known records
+		var nextView time.Time
 		view, err := r.Get(ctx, name, false)
 		for stale := false; yield(view, err) && err == nil; {
 			select {
 			case <-changed:
+				if pause := time.Until(nextView); pause > 0 && !wakeup.Sleep(ctx, pause) {
+					err = context.Cause(ctx)
+				}
 			case stale = <-staleness:
 			case <-ctx.Done():
 				err = context.Cause(ctx)
@@ -80,7 +94,7 @@ func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) i
 			}
 
 			if g, err := r.read(name); err == nil {
-				view = g.view(stale, &known)
+				view, nextView = g.view(stale, &known), time.Now().Add(viewPause(len(g.members)))
 			} else {
 				view.Stale = true // the node has no state until it has returned as a new member
 			}
@@ -104,7 +118,7 @@ type snapshot struct {
 }
 
 func newSnapshot(m *state.Machine, name string, q state.Queue) snapshot {
-	g := snapshot{name: name, revision: m.Revision()}
+	g := snapshot{name: name, revision: m.Revision(), members: make([]queue.Info, 0, len(q.Slots))}
 	for _, slot := range q.Slots {
 		g.members = append(g.members, queue.Describe(m, slot))
 	}
@@ -127,7 +141,7 @@ func (r records) decode(data []byte) (registration.Record, error) {
 func (g snapshot) view(stale bool, known *records) service.View {
 	view := service.View{
 		Name:      g.name,
-		Instances: []service.Instance{},
+		Instances: make([]service.Instance, 0, len(g.members)),
 		Withdrawn: []service.Instance{},
 		Revision:  g.revision,
 		Stale:     stale,
@@ -136,7 +150,7 @@ func (g snapshot) view(stale bool, known *records) service.View {
 	former := *known
 	*known = make(records, len(g.members))
 
-	byAddress, fallback := make(map[string]service.Instance), make(map[string]bool)
+	byAddress, fallback := make(map[string]service.Instance, len(g.members)), make(map[string]bool)
 	for _, member := range g.members {
 		record, err := former.decode(member.Data)
 		if err != nil {
@@ -147,7 +161,9 @@ func (g snapshot) view(stale bool, known *records) service.View {
 
 		(*known)[string(member.Data)] = record
 		if earlier, ok := byAddress[record.Address]; !ok || earlier.Reason != "" || record.Withdrawn == "" {
-			fallback[record.Address] = record.Fallback
+			if record.Withdrawn != "" {
+				fallback[record.Address] = record.Fallback
+			}
 			byAddress[record.Address] = service.Instance{
 				Address: record.Address,
 				Labels:  record.Labels,
