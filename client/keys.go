@@ -18,6 +18,8 @@ type Entry struct {
 	Key string `json:"key"`
 	// Value is its value.
 	Value Value `json:"value"`
+	// Size is the length of the value in bytes. Only [Client.ListSizes] sets it.
+	Size int `json:"size,omitempty"`
 	// Revision is the revision of its last change.
 	Revision kv.Revision `json:"revision"`
 	// Created is the revision at which the key was created.
@@ -140,6 +142,24 @@ func (c *Client) ListDelimited(ctx context.Context, prefix, delimiter, after str
 		}
 	}
 	return page, nil
+}
+
+// ListSizes is ListDelimited for callers that need only the sizes of the values, which it does not
+// download. The entries have [Entry.Size], and no Value.
+func (c *Client) ListSizes(ctx context.Context, prefix, delimiter, after string, limit int) (Listing, error) {
+	r := c.list(prefix, delimiter, after, limit)
+	r.query.Set("values", "true")
+	r.header = http.Header{httpwire.PreferHeader: {httpwire.PreferMinimal}}
+	var l Listing
+	if _, err := c.decode(ctx, r, &l); err != nil {
+		return Listing{}, err
+	}
+
+	for i := range l.Entries {
+		e := &l.Entries[i]
+		e.Size, e.Value = max(e.Size, len(e.Value)), nil // an agent of 0.12.0 sends the values
+	}
+	return l, nil
 }
 
 // Names returns the names of the keys with the prefix that come after the key after, sorted, up to

@@ -98,7 +98,7 @@ func TestSlowReaderHoldsNoTurn(t *testing.T) {
 
 	e := kv.Entry{Key: "k", Value: make([]byte, listingPart)}
 	l := &listing{h: h, w: w, ctx: t.Context()}
-	if err := l.page(kv.Page{Entries: []kv.Entry{e, e, e}}); err != nil || parts != 3 {
+	if err := l.page(kv.Page{Entries: []kv.Entry{e, e, e}}, false); err != nil || parts != 3 {
 		t.Errorf("%d parts, %v", parts, err)
 	}
 }

@@ -51,7 +51,7 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return l.page(page)
+	return l.page(page, r.Header.Get(httpwire.PreferHeader) == httpwire.PreferMinimal)
 }
 
 func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {

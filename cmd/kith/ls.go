@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -72,11 +73,17 @@ func (a *app) printNames(names []string, _ kv.Revision, err error) error {
 
 // listEntries prints the keys with the prefix and their attributes; limit 0 means all.
 func (a *app) listEntries(ctx context.Context, c *client.Client, prefix, delimiter string, limit int) error {
-	entries := allEntries(ctx, c, prefix, delimiter, limit)
 	if a.asJSON {
-		return a.printEntries(entries)
+		return a.printEntries(allEntries(limit, func(after string, limit int) ([]kv.Entry, string, error) {
+			page, err := c.ListDelimited(ctx, prefix, delimiter, after, limit)
+			return page.Entries, page.Next, err
+		}))
 	}
 
+	entries := allEntries(limit, func(after string, limit int) ([]client.Entry, string, error) {
+		page, err := c.ListSizes(ctx, prefix, delimiter, after, limit)
+		return page.Entries, page.Next, err
+	})
 	t := newTable("KEY", "REVISION", "CREATED", "SIZE", "NOTE")
 	for e, err := range entries {
 		switch {
@@ -85,7 +92,7 @@ func (a *app) listEntries(ctx context.Context, c *client.Client, prefix, delimit
 		case e.Directory:
 			t.add(e.Key, "-", "-", "-", "directory")
 		default:
-			t.add(e.Key, e.Revision, e.Created, phrase.Size(int64(len(e.Value))), entryNote(e))
+			t.add(e.Key, e.Revision, e.Created, phrase.Size(int64(e.Size)), entryNote(e))
 		}
 	}
 	a.printTable(t)
@@ -113,33 +120,34 @@ func (a *app) printEntries(entries iter.Seq2[kv.Entry, error]) error {
 	return out.Flush() // which returns earlier errors, too
 }
 
-// allEntries returns the keys with the prefix, and reads them page by page. An error is the last element.
-func allEntries(ctx context.Context, c *client.Client, prefix, delimiter string, limit int) iter.Seq2[kv.Entry, error] {
-	return func(yield func(kv.Entry, error) bool) {
+// allEntries returns up to limit entries, or all if limit is 0. It calls read for each page. An error
+// is the last element.
+func allEntries[E any](limit int, read func(after string, limit int) (page []E, next string, err error)) iter.Seq2[E, error] {
+	return func(yield func(E, error) bool) {
 		for after, left := "", limit; ; {
-			page, err := c.ListDelimited(ctx, prefix, delimiter, after, left)
+			page, next, err := read(after, left)
 			if err != nil {
-				yield(kv.Entry{}, err)
+				yield(*new(E), err)
 				return
 			}
-			for _, e := range page.Entries {
+			for _, e := range page {
 				if !yield(e, nil) {
 					return
 				}
 			}
 
-			left -= len(page.Entries)
-			if after = page.Next; after == "" || limit > 0 && left <= 0 {
+			left -= len(page)
+			if after = next; after == "" || limit > 0 && left <= 0 {
 				return
 			}
 		}
 	}
 }
 
-func entryNote(e kv.Entry) string {
+func entryNote(e client.Entry) string {
 	var notes []string
 	if e.TTL != 0 {
-		notes = append(notes, "expires in "+span(e.TTL))
+		notes = append(notes, "expires in "+span(time.Duration(e.TTL)))
 	}
 	if e.Ephemeral {
 		notes = append(notes, "ephemeral")

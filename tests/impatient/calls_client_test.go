@@ -121,6 +121,7 @@ var clientCalls = []call{
 		return errOf(c.client.Get(c.ctx(), c.id))
 	}},
 	{"client.List", func(c *caller) error { return errOf(c.client.List(c.ctx(), effectsPrefix, "", 500)) }},
+	{"client.ListSizes", func(c *caller) error { return errOf(c.client.ListSizes(c.ctx(), effectsPrefix, "", "", 500)) }},
 
 	{"client.Request", func(c *caller) error {
 		reply, err := c.client.Request(c.ctx(), c.peer(), "echo", c.largeBody(), client.CallOptions{})
