@@ -33,7 +33,11 @@ type bench struct {
 func (b *bench) run(w io.Writer) error {
 	what := fmt.Sprintf(`each system: %d processes on loopback, fsync before acknowledgement, %d MiB of state, %d writes/s of %d bytes;
 median of %d rounds; the other system is paused meanwhile`, harness.ClusterSize, b.size, b.rate, valueSize, b.Rounds)
-	if err := harness.Describe(w, b.Dir, []string{"etcd " + harness.ModuleVersion("go.etcd.io/etcd/server/v3")}, what); err != nil {
+	software := []string{
+		"etcd " + harness.ModuleVersion("go.etcd.io/etcd/server/v3"),
+		"memberlist " + harness.ModuleVersion("github.com/hashicorp/memberlist"),
+	}
+	if err := harness.Describe(w, b.Dir, software, what); err != nil {
 		return err
 	}
 	// Print the results even if a later measurement has failed.
@@ -41,8 +45,15 @@ median of %d rounds; the other system is paused meanwhile`, harness.ClusterSize,
 }
 
 func (b *bench) measure() error {
+	if err := b.measureLives(); err != nil {
+		return err
+	}
+
 	var systems []*harness.System
 	for _, name := range b.Systems {
+		if name == memberlistName {
+			continue
+		}
 		harness.Progress("starting %s with %d MiB", name, b.size)
 		c, err := harness.StartCluster(b.supervisor, harness.ClusterConfig{System: name, Dir: b.dir, Conns: b.Conns, LoadGenerator: true})
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/kith-go/kith/bench/servers"
 )
 
-func etcdServer(ctx context.Context, s harness.Spec) (client, func(), error) {
+func etcdServer(ctx context.Context, s harness.Spec) (*client, func(), error) {
 	stop, err := servers.StartEtcd(ctx, s)
 	return nil, stop, err
 }
@@ -26,7 +26,7 @@ type etcdClient struct {
 	any     *clientv3.Client
 }
 
-func etcdLoad(_ context.Context, s harness.Spec) (client, func(), error) {
+func etcdLoad(_ context.Context, s harness.Spec) (*client, func(), error) {
 	var endpoints []string
 	for _, m := range s.Members {
 		endpoints = append(endpoints, m.ClientAddr())
@@ -36,7 +36,7 @@ func etcdLoad(_ context.Context, s harness.Spec) (client, func(), error) {
 		return nil, nil, err
 	}
 	c := &etcdClient{servers.NewEtcdClients(s), s.Members, all}
-	return &generator{system: c}, func() { all.Close(); c.Close() }, nil
+	return &client{Prober: c, system: c}, func() { all.Close(); c.Close() }, nil
 }
 
 // Probe implements [harness.Prober].

@@ -25,7 +25,6 @@ const (
 
 // system is a client of a cluster that knows all of its servers.
 type system interface {
-	harness.Prober
 	// put writes a key through any server.
 	put(ctx context.Context, key string, value []byte) error
 	// forget prepares the replacement of a lost server, if that is needed.
@@ -37,19 +36,15 @@ type system interface {
 	sees(ctx context.Context, node, n int) (bool, error)
 }
 
-// client is what jobs use. It is nil in servers.
-type client interface {
-	system
-	load() *load
+// client is what the jobs of a process use.
+type client struct {
+	harness.Prober
+	system      // nil in servers
+	load   load // of a load generator
+	// isAlive reports whether a server's list of members has another server as alive. It is nil in
+	// other processes.
+	isAlive func(name string) bool
 }
-
-// generator is a client that writes in the background.
-type generator struct {
-	system
-	writing load
-}
-
-func (g *generator) load() *load { return &g.writing }
 
 // load is a constant rate of writes. Its methods must not be called concurrently.
 type load struct {
@@ -92,8 +87,8 @@ func within(ctx context.Context, write func(context.Context) error) error {
 type startJob struct{ Rate int }
 
 // Run returns no result.
-func (j *startJob) Run(ctx context.Context, c client) (any, error) {
-	l := c.load()
+func (j *startJob) Run(ctx context.Context, c *client) (any, error) {
+	l := &c.load
 	ctx, l.stop = context.WithCancel(ctx)
 	l.began, l.samples = time.Now(), [writers]harness.Sample{}
 	each := time.Second / time.Duration(j.Rate)
@@ -106,8 +101,8 @@ func (j *startJob) Run(ctx context.Context, c client) (any, error) {
 type stopJob struct{}
 
 // Run returns a *harness.Sample.
-func (*stopJob) Run(_ context.Context, c client) (any, error) {
-	l := c.load()
+func (*stopJob) Run(_ context.Context, c *client) (any, error) {
+	l := &c.load
 	all := harness.Sample{Elapsed: time.Since(l.began)}
 	l.stop()
 	l.wg.Wait()
@@ -121,7 +116,7 @@ func (*stopJob) Run(_ context.Context, c client) (any, error) {
 type fillJob struct{ MiB int }
 
 // Run returns only an error.
-func (j *fillJob) Run(ctx context.Context, c client) (any, error) {
+func (j *fillJob) Run(ctx context.Context, c *client) (any, error) {
 	value := make([]byte, stateSize)
 	return nil, harness.Parallel(writers, j.MiB<<20/stateSize, func(_, i int) error {
 		return c.put(ctx, fmt.Sprintf("state/%08d", i), value)
@@ -131,7 +126,7 @@ func (j *fillJob) Run(ctx context.Context, c client) (any, error) {
 type forgetJob struct{ Node int }
 
 // Run returns only an error.
-func (j *forgetJob) Run(ctx context.Context, c client) (any, error) {
+func (j *forgetJob) Run(ctx context.Context, c *client) (any, error) {
 	return nil, c.forget(ctx, j.Node)
 }
 
@@ -139,7 +134,7 @@ func (j *forgetJob) Run(ctx context.Context, c client) (any, error) {
 type voteJob struct{ Node int }
 
 // Run returns only an error.
-func (j *voteJob) Run(ctx context.Context, c client) (any, error) {
+func (j *voteJob) Run(ctx context.Context, c *client) (any, error) {
 	return nil, await(ctx, func(ctx context.Context) (bool, error) { return c.votes(ctx, j.Node) })
 }
 
@@ -147,8 +142,8 @@ func (j *voteJob) Run(ctx context.Context, c client) (any, error) {
 type editJob struct{ Edits int }
 
 // Run returns a *harness.Sample of the times until all servers have applied an edit.
-func (j *editJob) Run(ctx context.Context, c client) (any, error) {
-	s, l := new(harness.Sample), c.load()
+func (j *editJob) Run(ctx context.Context, c *client) (any, error) {
+	s, l := new(harness.Sample), &c.load
 	for range j.Edits {
 		time.Sleep(editPause + rand.N(editPause))
 		l.edits++
@@ -164,6 +159,17 @@ func (j *editJob) Run(ctx context.Context, c client) (any, error) {
 		s.Latency.Add(time.Since(began), 1)
 	}
 	return s, nil
+}
+
+// memberJob waits until a server's list of members has another server as alive, or no longer does.
+type memberJob struct {
+	Name  string
+	Alive bool
+}
+
+// Run returns only an error.
+func (j *memberJob) Run(ctx context.Context, c *client) (any, error) {
+	return nil, await(ctx, func(context.Context) (bool, error) { return c.isAlive(j.Name) == j.Alive, nil })
 }
 
 // await waits until ok returns true.

@@ -14,9 +14,10 @@ func main() { harness.Main("change", registry.Main, run) }
 // options contains the values of all flags.
 type options struct {
 	*harness.Options
-	size  int // MiB
-	rate  int
-	edits int
+	size   int // MiB
+	rate   int
+	edits  int
+	starts int
 
 	onlyEdits bool
 }
@@ -27,13 +28,14 @@ func parse(args []string) (*options, error) {
 	flags.IntVar(&o.size, "size", 64, "size of the state in `MiB`")
 	flags.IntVar(&o.rate, "rate", 2000, "writes per second")
 	flags.IntVar(&o.edits, "edits", 50, "number of edits of the list of peers in a round, even")
+	flags.IntVar(&o.starts, "starts", 5, "number of new clusters whose starts, stops and crashes are measured")
 	flags.BoolVar(&o.onlyEdits, "only-edits", false, "measure only edits of the list of peers, without state")
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
-		Systems:    []string{"kith", "etcd"},
+		Systems:    []string{"kith", "etcd", memberlistName},
 		KillTarget: "nothing",
-		Quick:      map[string]string{"size": "4", "rate": "300", "edits": "6", "rounds": "1"},
-		QuickHelp:  "-size 4, -rate 300, -edits 6 and -rounds 1, unless set",
+		Quick:      map[string]string{"size": "4", "rate": "300", "edits": "6", "starts": "1", "rounds": "1"},
+		QuickHelp:  "-size 4, -rate 300, -edits 6, -starts 1 and -rounds 1, unless set",
 	}, args); err != nil {
 		return nil, err
 	}
@@ -41,7 +43,7 @@ func parse(args []string) (*options, error) {
 		return nil, errors.New("-size, -rate and -edits must be positive, and -edits even")
 	}
 	if o.onlyEdits {
-		o.size, o.rate = 0, 0
+		o.size, o.rate, o.starts = 0, 0, 0
 	}
 	return &o, nil
 }

@@ -1,6 +1,8 @@
 package growth
 
 import (
+	"sync/atomic"
+
 	"github.com/kith-go/kith/service"
 )
 
@@ -31,17 +33,37 @@ var services = []operation{
 	{
 		name:  "services: `Watch` sees one come and go among n",
 		usual: 10,
-		cause: "Each view is a sorted list of all instances.",
 		run: func(r *trial) {
 			r.concurrently(r.n, func(i int) { r.register("api", i) })
-			r.background.Go(func() {
-				for _, err := range r.node.Services().Watch(r.ctx, "api") {
-					r.check(err)
-				}
-			})
+			r.watchService("api")
 			r.probe(func(int) { r.check(r.register("api", r.n).Close()) })
 		},
 	},
+	{
+		name:  "services: `Watch` sees n register one after the other",
+		usual: 10,
+		run: func(r *trial) {
+			seen := r.watchService("api")
+			r.measure(r.n, func() {
+				for i := range r.n {
+					r.register("api", i)
+				}
+				r.await(seen, r.n)
+			})
+		},
+	},
+}
+
+// watchService watches a service until the trial ends, and returns the number of instances in its latest view.
+func (r *trial) watchService(name string) *atomic.Int64 {
+	seen := new(atomic.Int64)
+	r.background.Go(func() {
+		for view, err := range r.node.Services().Watch(r.ctx, name) {
+			r.check(err)
+			seen.Store(int64(len(view.Instances)))
+		}
+	})
+	return seen
 }
 
 // register adds an instance to a service. It ends with the node.

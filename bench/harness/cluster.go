@@ -50,6 +50,8 @@ type Cluster struct {
 	System        string
 	Servers       []*Child
 	LoadGenerator *Child // nil if there is none
+	// Startup is how long the latest [Cluster.StartAll] has taken.
+	Startup time.Duration
 
 	supervisor *Supervisor
 	config     ClusterConfig
@@ -81,15 +83,8 @@ func StartCluster(s *Supervisor, cfg ClusterConfig) (*Cluster, error) {
 			}
 		}
 	}
-	for i := range c.Servers {
-		if err := c.launch(i); err != nil {
-			return nil, err
-		}
-	}
-	for _, server := range c.Servers {
-		if err := server.Ready(StartTimeout); err != nil {
-			return nil, err
-		}
+	if err := c.StartAll(); err != nil {
+		return nil, err
 	}
 	if cfg.LoadGenerator {
 		if c.LoadGenerator, err = c.StartLoadGenerator(); err != nil {
@@ -97,6 +92,24 @@ func StartCluster(s *Supervisor, cfg ClusterConfig) (*Cluster, error) {
 		}
 	}
 	return c, c.awaitServing()
+}
+
+// StartAll starts all servers at once, and waits until each has reported that it is ready. None may
+// be running.
+func (c *Cluster) StartAll() error {
+	start := time.Now()
+	for i := range c.Servers {
+		if err := c.launch(i); err != nil {
+			return err
+		}
+	}
+	for _, server := range c.Servers {
+		if err := server.Ready(StartTimeout); err != nil {
+			return err
+		}
+	}
+	c.Startup = time.Since(start)
+	return nil
 }
 
 // StartLoadGenerator starts an additional load generator. The caller must kill it before

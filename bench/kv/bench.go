@@ -178,17 +178,25 @@ func (b *bench) measureGrid() error {
 	return nil
 }
 
-// sample measures one case.
+// sample measures one case. It fails if no operation completes, because that gives no ratio.
 func (b *bench) sample(m harness.Case) (*harness.Sample, error) {
+	warmup := b.Warmup
+	if m.System.Name == redisserver.Durable {
+		warmup += redisserver.AckInterval
+	}
+
 	var s harness.Sample
 	err := m.System.WithStableLeader(m.Variant, func(node int) error {
-		l := &loadJob{Loop: harness.Loop{Callers: m.Callers, Warmup: b.Warmup, Window: b.Window, PIDs: m.System.PIDs()},
+		l := &loadJob{Loop: harness.Loop{Callers: m.Callers, Warmup: warmup, Window: b.Window, PIDs: m.System.PIDs()},
 			Op: operation(m.Op), Node: node}
 		if m.Variant == amongMillion {
 			l.Keys = b.million
 		}
-		return m.System.Worker(node).Call(b.Warmup+b.Window+2*harness.DrainTimeout, "load", l, &s)
+		return m.System.Worker(node).Call(warmup+b.Window+2*harness.DrainTimeout, "load", l, &s)
 	})
+	if err == nil && s.Done() == 0 {
+		err = fmt.Errorf("%s%s has completed no %s in %v: raise -time", m.System.Name, m.System.Path, m.Op, b.Window)
+	}
 	return &s, err
 }
 

@@ -173,6 +173,17 @@ var tables = []table{
 		{label: "put at a follower, p50", figure: slowDiskPut},
 		{label: "read at a follower, p50", figure: slowDiskRead},
 	}},
+	{"starts and stops", "change", []string{"etcd"}, []row{
+		{label: "first write of a new cluster", figure: newCluster},
+		{label: "first write after all servers have restarted", figure: restartAll},
+		{label: "stop of a follower", figure: stopFollower},
+		{label: "stop of the leader", figure: "stop of an idle leader"},
+		{label: "stop of all servers at once", figure: "stop of all servers at once"},
+		{label: "stop of an observer", figure: stopObserver, without: "etcd"},
+	}},
+	{"crashes", "change", []string{"memberlist"}, []row{
+		{label: "the other members drop a killed server", figure: killedMember},
+	}},
 	{"changes", "change", []string{"etcd"}, []row{
 		{label: "failed writes in a rolling restart", figure: "failed writes in a rolling restart"},
 		{label: "slowest write in a rolling restart", figure: "worst write in a rolling restart"},
@@ -193,6 +204,12 @@ var tables = []table{
 const (
 	editP50 = "edit of the peers list applied on all nodes, p50"
 	editP99 = "edit of the peers list applied on all nodes, p99"
+
+	newCluster   = "new cluster to first write"
+	restartAll   = "restart of all servers to first write"
+	stopFollower = "stop of an idle follower"
+	stopObserver = "stop of an idle observer"
+	killedMember = "killed server dropped from the members"
 
 	overHTTP       = " over HTTP"
 	overloadedLock = "lock p99 beside bulk writes"
@@ -289,6 +306,9 @@ var targets = []target{
 	{"etcd", "acquire+release own lock", lockCallers, []float64{2, 4, 7}},
 	{"etcd", watchersP99, nil, []float64{0.8}},
 	{"etcd", editP50, nil, []float64{0.2}},
+	{"etcd", newCluster, nil, []float64{2}},
+	{"etcd", restartAll, nil, []float64{2}},
+	{"memberlist", killedMember, nil, []float64{50}},
 	{"etcd", "a change reaches all observers, p99", nil, []float64{0.5}},
 	{"three", "idle CPU per node", nil, []float64{1}},
 	{"three", "write at the leader, p50", nil, []float64{0.33}},
@@ -324,6 +344,8 @@ var goals = []target{
 	{"etcd", "zones: read p50 at a follower", nil, []float64{3.5}},
 	{"dragonboat", "zones: read p50 at a follower", nil, []float64{2}},
 	{"etcd", "idle CPU of three nodes", nil, []float64{2}},
+	{"etcd", stopFollower, nil, []float64{2}},
+	{"etcd", "empty node to voter", nil, []float64{1}},
 	{"limit", "puts of one caller", nil, []float64{0.3}},
 	{"etcd", watchersP99, nil, []float64{1}},
 	{"etcd", "updates of one key", []int{64}, []float64{50}},
@@ -349,6 +371,9 @@ var ceilings = []ceiling{
 	{clientsGrowth, figure{value: 11}},
 	{sessionsGrowth, figure{value: 11}},
 	{lateFailures, figure{value: 1}},
+	{killedMember, figure{value: 50, unit: "ms"}},
+	{stopFollower, figure{value: 100, unit: "ms"}},
+	{stopObserver, figure{value: 100, unit: "ms"}},
 	{"owner killed to first request", figure{value: 200, unit: "ms"}},
 	{memoryFactor, figure{value: 2.5}},
 	// The sizing rule, for 256 MiB of state.

@@ -248,6 +248,7 @@ func (all results) headline() string {
 		{"linearizable read at the Raft leader, p99, with 2 ms between zones", "zones", "zones: read p99 at the leader"},
 		{"lock, p99, while bulk writes overload the cluster", "overload", overloadedLock},
 		{"leader killed to first write, default settings", "kv", "leader killed to first write"},
+		{"orderly stop of an idle follower", "change", stopFollower},
 		{"lock holder killed to next grant, default settings", "lock", "holder killed to next grant"},
 		{"lock holder silent to next grant, both tuned to sessions of 1 s", "lock", holderSilent},
 	} {

@@ -137,10 +137,10 @@ var suites = []suite{
 	},
 	{
 		name:  "change",
-		short: "-size 64 -rate 2000 -edits 50 -rounds 1",
-		long:  "-size 1024 -rate 2000 -edits 50 -rounds 3",
-		smoke: "-size 1 -rate 100 -edits 4 -rounds 1",
-		limit: 3 * time.Minute,
+		short: "-size 64 -rate 2000 -edits 50 -starts 5 -rounds 1",
+		long:  "-size 1024 -rate 2000 -edits 50 -starts 15 -rounds 3",
+		smoke: "-size 1 -rate 100 -edits 4 -starts 1 -rounds 1",
+		limit: 6 * time.Minute,
 	},
 	{
 		name:  "fleet",
