@@ -56,6 +56,7 @@ func newProbed(t testing.TB, names ...string) probed {
 
 	p := probed{delegate{g}}
 	for _, name := range append(names, "self") {
+		p.members.update(Member{Name: name, Status: StatusAlive}, time.Now().Add(-newcomerGrace))
 		p.NotifyJoin(&memberlist.Node{Name: name})
 	}
 	return p

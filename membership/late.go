@@ -22,6 +22,11 @@ const (
 	// refuteHops allows for a report that reaches its subject through another node, and the same
 	// for the answer.
 	refuteHops = 2 * late.RoundTrip
+
+	// newcomerGrace is how long a member counts as new, and how long a new member has to refute a
+	// report. memberlist accepts a restart at another address with a low counter, so a late report
+	// about the former incarnation applies until the member has raised that counter.
+	newcomerGrace = time.Second
 )
 
 // GetBroadcasts is called for each packet that this node could send.
@@ -70,7 +75,12 @@ func (g *Gossip) report(m Member) {
 	if m.Status == StatusFailed && g.ctx.Err() != nil {
 		return // Close has made the probe fail
 	}
-	if m.Status != StatusFailed || g.late.With(m.Name).Allow(0, refuteHops) == 0 {
+
+	var grace time.Duration
+	if known, _ := g.members.get(m.Name); known.isRunning() && time.Since(known.Since) < newcomerGrace {
+		grace = newcomerGrace
+	}
+	if m.Status != StatusFailed || g.late.With(m.Name).Allow(grace, refuteHops) == 0 {
 		g.show(m)
 		return
 	}
@@ -79,7 +89,7 @@ func (g *Gossip) report(m Member) {
 	f.byName[m.Name] = withdraw
 	f.waits.Go(func() {
 		defer withdraw()
-		g.awaitRefutation(pending, m)
+		g.awaitRefutation(pending, m, grace)
 
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -92,8 +102,8 @@ func (g *Gossip) report(m Member) {
 
 // awaitRefutation blocks until ctx ends, the time to refute is over, or the member refuses a
 // connection, which no delay explains.
-func (g *Gossip) awaitRefutation(ctx context.Context, m Member) {
-	ctx, cancel := g.late.With(m.Name).WithTimeoutCause(ctx, 0, refuteHops, context.DeadlineExceeded)
+func (g *Gossip) awaitRefutation(ctx context.Context, m Member, grace time.Duration) {
+	ctx, cancel := g.late.With(m.Name).WithTimeoutCause(ctx, grace, refuteHops, context.DeadlineExceeded)
 	defer cancel()
 
 	if _, err := g.transport.Probe(ctx, m.Name, m.Addr.String()); !sockerr.Refused(err) {

@@ -50,7 +50,7 @@ func TestVerify(t *testing.T) {
 					if err := peer.Verify(t.Context(), m); err != nil {
 						t.Fatal(err)
 					}
-					time.Sleep(time.Millisecond)
+					time.Sleep(5 * time.Millisecond)
 					_, known := peer.Member(m.Name)
 					return known
 				}
@@ -92,4 +92,26 @@ func TestVerify(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A report about an earlier incarnation arrives late, and applies to the new one.
+func TestNewMemberMayRefuteLateReport(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		peer := f.start(listOf(1), "peer-0")[0]
+		f.start(listOf(1), "a")
+		time.Sleep(10 * time.Millisecond)
+
+		packet, err := peer.self.deadPacket(nodeState{Name: "a", Incarnation: 7})
+		if err != nil {
+			t.Fatal(err)
+		}
+		peer.HandlePacket(packet, peer.Addr(), time.Now())
+		for range 3000 {
+			time.Sleep(time.Millisecond)
+			if m, _ := peer.Member("a"); m.Status != StatusAlive {
+				t.Fatalf("the new member is %v", m.Status)
+			}
+		}
+	})
 }
