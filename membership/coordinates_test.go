@@ -56,7 +56,6 @@ func newProbed(t testing.TB, names ...string) probed {
 
 	p := probed{delegate{g}}
 	for _, name := range append(names, "self") {
-		p.members.update(Member{Name: name, Status: StatusAlive}, time.Now().Add(-newcomerGrace))
 		p.NotifyJoin(&memberlist.Node{Name: name})
 	}
 	return p
@@ -140,11 +139,12 @@ func TestEstimateRTT(t *testing.T) {
 }
 
 func TestCoordinatesAreForgotten(t *testing.T) {
+	leaving := &memberlist.Node{Name: "a", Meta: []byte(`{"l":true}`)}
 	for name, depart := range map[string]func(probed){
-		"failed":    func(p probed) { p.NotifyLeave(&memberlist.Node{Name: "a"}) },
+		"left":      func(p probed) { p.NotifyLeave(leaving) },
 		"restarted": func(p probed) { p.NotifyUpdate(&memberlist.Node{Name: "a", Meta: []byte(`{"i":"2"}`)}) },
 		"late answer": func(p probed) {
-			p.NotifyLeave(&memberlist.Node{Name: "a"})
+			p.NotifyLeave(leaving)
 			p.answer("a", time.Millisecond, at(0.001))
 		},
 	} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/base/sockerr"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // memberlist's timers are fixed, and a busy program can make a node later than all of them (S22).
@@ -23,10 +24,11 @@ const (
 	// for the answer.
 	refuteHops = 2 * late.RoundTrip
 
-	// newcomerGrace is how long a member counts as new, and how long a new member has to refute a
-	// report. memberlist accepts a restart at another address with a low counter, so a late report
-	// about the former incarnation applies until the member has raised that counter.
-	newcomerGrace = time.Second
+	// Before a failure shows, a node dials the member for checkTimeout. A member that answers has
+	// refuteTimeout more. See needsCheck.
+	checkTimeout, refuteTimeout = 200 * time.Millisecond, time.Second
+	// newcomerTime is how long after a start gossip may still repeat news about the former incarnation.
+	newcomerTime = time.Second
 )
 
 // GetBroadcasts is called for each packet that this node could send.
@@ -77,8 +79,8 @@ func (g *Gossip) report(m Member) {
 	}
 
 	var grace time.Duration
-	if known, _ := g.members.get(m.Name); known.isRunning() && time.Since(known.Since) < newcomerGrace {
-		grace = newcomerGrace
+	if g.needsCheck(m.Name) {
+		grace = checkTimeout
 	}
 	if m.Status != StatusFailed || g.late.With(m.Name).Allow(grace, refuteHops) == 0 {
 		g.show(m)
@@ -100,14 +102,26 @@ func (g *Gossip) report(m Member) {
 	})
 }
 
+// needsCheck reports whether a report of a member's failure may be wrong, and is cheap to check. One
+// voter's evidence of a crash can be forged, and a new member can get the report about its former
+// incarnation. In a large cluster, a dial by each node for each failure would cost too much.
+func (g *Gossip) needsCheck(name string) bool {
+	m, _ := g.members.get(name)
+	return m.isRunning() && (g.members.running() <= maxTold+1 || m.isNew())
+}
+
 // awaitRefutation blocks until ctx ends, the time to refute is over, or the member refuses a
 // connection, which no delay explains.
 func (g *Gossip) awaitRefutation(ctx context.Context, m Member, grace time.Duration) {
-	ctx, cancel := g.late.With(m.Name).WithTimeoutCause(ctx, grace, refuteHops, context.DeadlineExceeded)
+	check, cancel := g.late.With(m.Name).WithTimeoutCause(ctx, grace, refuteHops, context.DeadlineExceeded)
 	defer cancel()
 
-	if _, err := g.transport.Probe(ctx, m.Name, m.Addr.String()); !sockerr.Refused(err) {
-		<-ctx.Done()
+	answer, err := g.transport.Probe(check, m.Name, m.Addr.String())
+	if sockerr.Refused(err) {
+		return
+	}
+	if <-check.Done(); err == nil && answer.Incarnation == m.Incarnation {
+		wakeup.Sleep(ctx, refuteTimeout)
 	}
 }
 

@@ -86,6 +86,9 @@ func (m Member) clone() Member {
 // isRunning reports whether m is alive or leaving.
 func (m Member) isRunning() bool { return m.Status == StatusAlive || m.Status == StatusLeaving }
 
+// isNew reports whether m has just begun to run.
+func (m Member) isNew() bool { return m.isRunning() && time.Since(m.Since) < newcomerTime }
+
 // Compare orders members by PID, then by name; members without a PID come last. It suits slices.SortFunc.
 func Compare(a, b Member) int {
 	// PID-1 wraps 0 to the largest value, which puts "no PID" last.

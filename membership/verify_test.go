@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
 	"syscall"
 	"testing"
 	"time"
@@ -24,7 +25,7 @@ func TestVerifyWithoutSockets(t *testing.T) {
 				t.Errorf("Verify returns %v, want %v", err, errno)
 			}
 
-			time.Sleep(time.Millisecond)
+			time.Sleep(checkTimeout + time.Millisecond)
 			if _, known := peer.Member(m.Name); !known {
 				t.Fatalf("after %q a member that runs was declared failed", errno)
 			}
@@ -50,7 +51,7 @@ func TestVerify(t *testing.T) {
 					if err := peer.Verify(t.Context(), m); err != nil {
 						t.Fatal(err)
 					}
-					time.Sleep(5 * time.Millisecond)
+					time.Sleep(checkTimeout + 5*time.Millisecond)
 					_, known := peer.Member(m.Name)
 					return known
 				}
@@ -94,24 +95,38 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// A report about an earlier incarnation arrives late, and applies to the new one.
-func TestNewMemberMayRefuteLateReport(t *testing.T) {
+func TestWrongCrashReportShowsNowhere(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
-		peer := f.start(listOf(1), "peer-0")[0]
-		f.start(listOf(1), "a")
-		time.Sleep(10 * time.Millisecond)
+		nodes := f.start(listOf(2), "peer-0", "peer-1", "observer")
+		time.Sleep(5 * time.Second)
 
-		packet, err := peer.self.deadPacket(nodeState{Name: "a", Incarnation: 7})
+		for _, accused := range nodes[1:] {
+			nodes[0].Crashed(accused.id.Name, accused.id.Incarnation)
+			for range 300 {
+				time.Sleep(10 * time.Millisecond)
+				f.checkAgreement()
+			}
+		}
+	})
+}
+
+func TestLateNewsOfFormerIncarnationIsRejected(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		peer := f.start(listOf(2), "peer-0", "peer-1")[0]
+		time.Sleep(newcomerTime / 2)
+		former, err := peer.stateOf(t.Context(), "peer-1")
 		if err != nil {
 			t.Fatal(err)
 		}
-		peer.HandlePacket(packet, peer.Addr(), time.Now())
-		for range 3000 {
-			time.Sleep(time.Millisecond)
-			if m, _ := peer.Member("a"); m.Status != StatusAlive {
-				t.Fatalf("the new member is %v", m.Status)
-			}
+		former.Meta, former.Incarnation = []byte(`{"i":"1","l":true}`), 7
+
+		near, far := net.Pipe()
+		peer.HandleStream(far)
+		if _, err := peer.exchange(t.Context(), near, former); err != nil {
+			t.Fatal(err)
 		}
+		f.checkAgreement()
 	})
 }
