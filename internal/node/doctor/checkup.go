@@ -48,7 +48,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 		_ = m.Raft.View(func(machine *state.Machine) { found.Counts = countsOf(machine) }) // a leader has a state
 	}
 	_ = m.Raft.View(func(machine *state.Machine) { found.Journals = journal.Reports(machine) }) // or other facts say why
-	f := m.settledFacts(ctx, &raft)
+	f := m.settledFacts(ctx)
 	probes.Wait()
 
 	f.Probes, f.Peers, f.DiskFree, f.Unmet = found, peers, diskFree, m.Conditions.failures()
@@ -65,23 +65,35 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 }
 
 // settledFacts gives problems with other nodes a moment to pass: right after a start or an election,
-// connections are still being opened. Without a leader, it also waits for an election among late voters.
-func (m *Monitor) settledFacts(ctx context.Context, raft *kithtype.ConsensusStatus) *health.Node {
-	limit := settleLimit
-	if raft.Leader == "" && m.majorityRuns(raft) {
-		limit += late.RaftWrite * max(m.Late.Delay(), m.Late.Reported().Voters)
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-
-	for {
+// connections are still being opened. Among late voters, it also waits until an election is over, and
+// the voters have heard of each other again.
+func (m *Monitor) settledFacts(ctx context.Context) *health.Node {
+	for began := time.Now(); ; {
 		f := m.facts()
 		c := judge(f)
 		aboutOthers := func(problem string) bool { return !slices.Contains(c.Faults, problem) }
-		if !slices.ContainsFunc(c.Status.Problems, aboutOthers) || !wakeup.Sleep(ctx, settleLimit/5) {
+		if !slices.ContainsFunc(c.Status.Problems, aboutOthers) {
+			return f
+		}
+
+		limit := settleLimit
+		if m.mayBeElecting(f.Consensus) {
+			limit += late.RaftWrite * max(m.Late.Delay(), m.Late.Reported().Voters)
+		}
+		if time.Since(began) >= limit || !wakeup.Sleep(ctx, settleLimit/5) {
 			return f
 		}
 	}
+}
+
+// mayBeElecting reports whether this node lacks a leader although most voters run, or has not heard
+// from a voter that runs.
+func (m *Monitor) mayBeElecting(raft *kithtype.ConsensusStatus) bool {
+	unheard := func(voter kithtype.ConsensusMember) bool {
+		member, _ := m.Gossip.Member(voter.Name)
+		return voter.Voter && !voter.Connected && member.Status == membership.StatusAlive && !member.Unreachable
+	}
+	return m.majorityRuns(raft) && (raft.Leader == "" || slices.ContainsFunc(raft.Members, unheard))
 }
 
 // majorityRuns reports whether gossip reaches most voters.

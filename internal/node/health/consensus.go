@@ -114,7 +114,8 @@ func (n *Node) isDown(m kithtype.ConsensusMember) bool {
 // mayBeStarting reports whether a voter that seems down may only have started later than this node.
 func (n *Node) mayBeStarting(name string) bool {
 	hasEnded := func(p MissingPeer) bool { return p.Name == name && p.Status != 0 }
-	return n.JustStarted && !slices.Contains(n.List.Gone, name) && !slices.ContainsFunc(n.Missing, hasEnded)
+	return n.JustStarted && slices.Contains(Voters(n.Consensus), name) &&
+		!slices.Contains(n.List.Gone, name) && !slices.ContainsFunc(n.Missing, hasEnded)
 }
 
 // leadership adds that there is no leader, or that the next failure stops writes. A stalled node

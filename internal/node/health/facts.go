@@ -29,7 +29,7 @@ type Node struct {
 	Missing      []MissingPeer // sorted by PID
 	Live         []LivePeer
 	StuckTo      string // the leader that large packets have not reached since writes were stuck
-	JustStarted  bool   // the node has only just met its first leader
+	JustStarted  bool   // the cluster has only just elected its first leader since this node started
 	MakesBackups bool
 	Stragglers   []straggler.Work
 	Jobs         []Job

@@ -299,6 +299,9 @@ func (m *member) followLeader(rd raft.Ready) {
 	if lead == raft.None && m.lead != raft.None {
 		m.timer.LeaderLost(m.electionFacts(), m.now)
 	}
+	if lead != raft.None && !m.HadLeader() && term > m.termAtStart && m.node.BasicStatus().GetVote() != raft.None {
+		m.startsUntil.Store(int64(m.now + timeouts.Retry))
+	}
 	m.setLeader(term, lead)
 
 	m.ifLeading((*leader).resign)

@@ -177,9 +177,10 @@ func TestLeaveBesideSilentMember(t *testing.T) {
 
 func TestLeaveHandlesEveryAcceptedMessage(t *testing.T) {
 	long.Test(t)
-	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
-		for after := time.Duration(0); after < quick/2; after += time.Millisecond {
-			sender, receiver := c.Node("alpha"), c.Node("bravo")
+	withEachRole(t, func(t *testing.T, c *kithtest.Cluster, name string) {
+		for after := time.Duration(0); after < quick/2; after += 3 * time.Millisecond {
+			receiver := c.Node(name)
+			sender := sim.OtherNodes(c, receiver)[0]
 			var accepted, handled atomic.Bool
 			sim.Must(t, receiver.Handle("note", func(_ context.Context, m transport.Message) (transport.Message, error) {
 				handled.Store(true)
@@ -190,13 +191,13 @@ func TestLeaveHandlesEveryAcceptedMessage(t *testing.T) {
 			var sending sync.WaitGroup
 			sending.Go(func() {
 				time.Sleep(after)
-				accepted.Store(sender.Send(t.Context(), "bravo", "note", nil, transport.FailFast()) == nil)
+				accepted.Store(sender.Send(sim.WithTimeout(t, quick), name, "note", nil) == nil)
 			})
-			c.Leave("bravo")
+			c.Leave(name)
 			if sending.Wait(); accepted.Load() != handled.Load() || after == 0 && !accepted.Load() {
 				t.Errorf("%v after the call of Leave: accepted %v, handled %v", after, accepted.Load(), handled.Load())
 			}
-			sim.Must(t, c.Restart("bravo").Ready(t.Context()))
+			sim.Must(t, c.Restart(name).Ready(t.Context()))
 		}
 	})
 }
@@ -251,6 +252,30 @@ func TestNewClusterIsHealthyAtOnce(t *testing.T) {
 			if s := n.Status(); !s.Healthy() || s.Alive != 3 {
 				t.Errorf("%s sees %d nodes, and the problems %q", n.Name(), s.Alive, s.Problems)
 			}
+		}
+	})
+}
+
+func TestVoterThatStartsLaterIsNoProblemAtFirst(t *testing.T) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		for _, name := range kithtest.Names(3) {
+			c.Leave(name)
+		}
+		alpha := c.Restart("alpha")
+		c.Restart("bravo")
+		sim.AwaitReady(t, c)
+		if s := alpha.Status(); !s.Healthy() {
+			t.Errorf("at first: %q", s.Problems)
+		}
+		if time.Sleep(time.Second); alpha.Status().Healthy() {
+			t.Error("charlie is not missed after a second")
+		}
+
+		c.Leave("bravo")
+		c.Restart("bravo")
+		sim.AwaitReady(t, c)
+		if alpha.Status().Healthy() {
+			t.Error("a later election hides that charlie is missing")
 		}
 	})
 }
