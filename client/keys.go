@@ -149,7 +149,7 @@ func (c *Client) ListDelimited(ctx context.Context, prefix, delimiter, after str
 func (c *Client) ListSizes(ctx context.Context, prefix, delimiter, after string, limit int) (Listing, error) {
 	r := c.list(prefix, delimiter, after, limit)
 	r.query.Set("values", "true")
-	r.header = http.Header{httpwire.PreferHeader: {httpwire.PreferMinimal}}
+	r.header = http.Header{httpwire.PreferHeader: {httpwire.PreferSizes}}
 	var l Listing
 	if _, err := c.decode(ctx, r, &l); err != nil {
 		return Listing{}, err

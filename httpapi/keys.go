@@ -51,7 +51,8 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return l.page(page, r.Header.Get(httpwire.PreferHeader) == httpwire.PreferMinimal)
+	w.Header().Add("Vary", httpwire.PreferHeader)
+	return l.page(page, r.Header.Get(httpwire.PreferHeader) == httpwire.PreferSizes)
 }
 
 func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {

@@ -33,7 +33,7 @@ var cluster = []operation{
 			api, reply := httpapi.New(r.node, httpapi.Options{Token: token}), httptest.NewRecorder()
 			request := httptest.NewRequestWithContext(r.ctx, http.MethodGet, "http://127.0.0.1/data?values=true", nil)
 			request.Header.Set("Authorization", "Bearer "+token)
-			request.Header.Set(httpwire.PreferHeader, httpwire.PreferMinimal)
+			request.Header.Set(httpwire.PreferHeader, httpwire.PreferSizes)
 			r.measure(count, func() { api.ServeHTTP(reply, request) })
 			if reply.Code != http.StatusOK {
 				r.check(fmt.Errorf("the listing fails: %d %s", reply.Code, reply.Body))

@@ -17,9 +17,9 @@ const (
 	// LeaderHeader is for clients that know several agents: the number of milliseconds without a
 	// leader after which the agent refuses the request, so that another agent can take it.
 	LeaderHeader = "X-Leader-Within"
-	// PreferHeader with the value PreferMinimal asks for a listing with the sizes of the values in
+	// PreferHeader with the value PreferSizes asks for a listing with the sizes of the values in
 	// place of the values. A server may ignore it (RFC 7240).
-	PreferHeader, PreferMinimal = "Prefer", "return=minimal"
+	PreferHeader, PreferSizes = "Prefer", "sizes"
 )
 
 // Headers of replies.
