@@ -175,6 +175,7 @@ func TestLeaveBesideSilentMember(t *testing.T) {
 	})
 }
 
+// The sender has a connection before the stop begins; see Node.Send for other messages.
 func TestLeaveHandlesEveryAcceptedMessage(t *testing.T) {
 	long.Test(t)
 	withEachRole(t, func(t *testing.T, c *kithtest.Cluster, name string) {
@@ -187,6 +188,8 @@ func TestLeaveHandlesEveryAcceptedMessage(t *testing.T) {
 				return m, nil
 			}))
 			time.Sleep(2 * quick)
+			_, err := sender.Request(t.Context(), name, transport.SubjectPing, nil)
+			sim.Must(t, err)
 
 			var sending sync.WaitGroup
 			sending.Go(func() {
