@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/sockerr"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/base/sockerr"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // Gossip takes tenths of a second to spread news, and never confirms it. So in a small cluster, a
