@@ -17,13 +17,15 @@ const (
 	foreignTime = time.Minute
 	// maxForeign bounds the nodes that are remembered.
 	maxForeign = 1024
-	// startTime is how long an undecided node drops the packets of unknown nodes after its start. A
-	// node whose probe gets no answer dials, and the handshake shows its cluster.
+	// startTime is how long a node without a cluster drops packets from unknown nodes after it
+	// starts. A sender whose probe gets no answer then dials this node, and the handshake shows the
+	// sender's cluster.
 	startTime = 3 * time.Second
 )
 
-// Fence keeps the gossip of clusters apart that have the same label and key. They meet when a node
-// gets the address of a node of the other cluster. Its methods are safe for concurrent use.
+// Fence separates the gossip of two clusters that have the same label and key. Such clusters meet
+// when a node gets an address that a node of the other cluster used before. Its methods are safe
+// for concurrent use.
 type Fence struct {
 	gossip    *membership.Gossip
 	clusterID func() string
@@ -32,7 +34,7 @@ type Fence struct {
 
 	mu      sync.Mutex // guards the fields below
 	foreign map[netip.AddrPort]foreignNode
-	reached string // the cluster that the list has last led to
+	reached string // the cluster of the last accepted node that had a cluster ID
 }
 
 // foreignNode is a node that was refused.
@@ -53,12 +55,14 @@ func NewFence(g *membership.Gossip, clusterID func() string, list func() *peers.
 	}
 }
 
-// ClusterID returns the ID of this node's cluster, "" while it is undecided. It does not block.
+// ClusterID returns the ID of this node's cluster, or "" until this node has chosen a cluster. It
+// does not block.
 func (f *Fence) ClusterID() string { return f.clusterID() }
 
-// Accepts reports whether a node may connect to the message port. Near another cluster, one that
-// names no cluster must be known to gossip: it may be an empty node of the other one, and the
-// connection would last after it has joined that. It does not block.
+// Accepts reports whether a node may connect to the message port. If this node has recently met
+// another cluster, a caller without a cluster ID must be known to gossip. An unknown caller may be
+// about to join the other cluster, and its connection would stay open afterwards. Accepts does not
+// block.
 func (f *Fence) Accepts(name string, incarnation uint64, clusterID string) bool {
 	if clusterID != "" || !f.hasForeign() {
 		return f.mayBeOwn(clusterID)
@@ -68,8 +72,9 @@ func (f *Fence) Accepts(name string, incarnation uint64, clusterID string) bool 
 	return known && uint64(m.Incarnation) == incarnation
 }
 
-// mayBeOwn reports whether a node with this cluster ID may be of this node's cluster. "" is the ID
-// of nodes that have none yet. For an undecided node, the cluster that its list leads to counts.
+// mayBeOwn reports whether a node with this cluster ID may belong to this node's cluster. Nodes
+// without a cluster have the ID "". If this node has no cluster yet, it compares the ID with
+// f.reached.
 func (f *Fence) mayBeOwn(clusterID string) bool {
 	own := f.clusterID()
 	if own == "" {
@@ -80,13 +85,14 @@ func (f *Fence) mayBeOwn(clusterID string) bool {
 	return clusterID == "" || clusterID == own
 }
 
-// check returns why this node does not gossip with another one, nil if it does. dialed means that
-// this node has chosen the address.
+// check returns nil if this node may gossip with the other node, and otherwise the reason. dialed
+// is true if this node opened the connection.
 func (f *Fence) check(other link.Identity, dialed bool) error {
 	own := f.clusterID()
 	allowed := f.mayBeOwn(other.ClusterID)
 	if other.ClusterID == "" {
-		// It may be an empty node of the other cluster, whose name this one must not contest.
+		// The caller may be a new node of the other cluster. Gossip must not treat its name as a
+		// conflict with the listed peer of that name.
 		if allowed = dialed || !f.hasForeign() || !f.listsElsewhere(other); !allowed {
 			return fmt.Errorf("%s is listed at another address than %s, and two clusters meet here", other.Name, other.Addr)
 		}
@@ -117,9 +123,9 @@ func (f *Fence) check(other link.Identity, dialed bool) error {
 	return fmt.Errorf("it belongs to cluster %s, not to %s: correct or remove its entry in the peers list", own, other.ClusterID)
 }
 
-// checkUnlisted refuses a caller without a cluster that the list does not have, near another
-// cluster, unless it asks to join. It may be an empty node of that cluster, and would carry the
-// members of each one to the other.
+// checkUnlisted refuses a caller that has no cluster and is not in the peers list, unless it asks
+// to join. The rule applies only if this node has recently met another cluster. The caller may be a
+// new node of that cluster, and its gossip would mix the members of both clusters.
 func (f *Fence) checkUnlisted(h link.Hello) error {
 	if h.ClusterID != "" || h.Purpose == link.Join || !f.hasForeign() {
 		return nil
@@ -137,8 +143,8 @@ func (f *Fence) lists(id link.Identity) bool {
 	return err == nil && p.ControlEndpoint() == id.Addr.String()
 }
 
-// listsElsewhere reports whether the peers list has a node's name at another address. For a host
-// name, that is the address at which gossip sees the peer alive.
+// listsElsewhere reports whether the peers list has a node's name at another address. If the entry
+// has a host name, its address is the address at which gossip sees the peer alive.
 func (f *Fence) listsElsewhere(id link.Identity) bool {
 	p, err := f.list().Get(id.Name)
 	if err != nil || f.lists(id) {
@@ -149,8 +155,8 @@ func (f *Fence) listsElsewhere(id link.Identity) bool {
 	return Moved(p, id.Addr) || known && m.Status == membership.StatusAlive && m.Addr != id.Addr
 }
 
-// hasForeign reports whether this node has recently met another cluster. It forgets the nodes whose
-// time is over, and those whose cluster has become this node's.
+// hasForeign reports whether this node has recently met another cluster. It forgets a foreign node
+// after foreignTime, or when this node has joined that node's cluster.
 func (f *Fence) hasForeign() bool {
 	f.mu.Lock()
 	empty := len(f.foreign) == 0
@@ -172,7 +178,8 @@ func (f *Fence) hasForeign() bool {
 }
 
 // HandlePacket passes a datagram to gossip, unless it may come from another cluster. Packets do not
-// name their cluster, so near one only those of known nodes pass. It does not block.
+// name their cluster. So if this node has recently met another cluster, it accepts packets only
+// from known nodes. HandlePacket does not block.
 func (f *Fence) HandlePacket(b []byte, from netip.AddrPort, at time.Time) {
 	wary := f.hasForeign() || at.Sub(f.began) < startTime && f.clusterID() == ""
 	if !wary || f.knows(from) {

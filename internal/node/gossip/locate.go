@@ -18,9 +18,10 @@ func Moved(p *peers.Peer, addr netip.AddrPort) bool {
 	return err == nil && ip.Unmap() != addr.Addr()
 }
 
-// Locate returns the control address of the peer with this name: from the list, else from gossip. If the two
-// differ, the list may have changed before the peer restarted, or gossip may not know yet that it did: then it
-// returns either with equal probability, and callers retry.
+// Locate returns the control address of the named peer, from the list or else from gossip. The two
+// addresses can differ: the list may have changed before the peer restarted, or gossip may not know
+// about the restart yet. Locate then picks either address with equal probability, and callers
+// retry.
 func Locate(list *peers.Peers, members []membership.Member, name string) (string, error) {
 	p, err := list.Get(name)
 	m, _ := membership.View{Members: members}.Find(name)

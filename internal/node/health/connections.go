@@ -33,31 +33,31 @@ var (
 // whatToStart completes the remedy for a peer that does not run.
 const whatToStart = "(your program, or an agent with `systemctl start kith`)"
 
-// view is how one node reaches a peer.
+// view is one node's result of probing the ports of a peer.
 type view struct {
 	from *Report
 	kithtype.PeerCheckup
 }
 
-// origin returns the name of the node that has the view.
+// origin returns the name of the node that ran the probes.
 func (v view) origin() string { return v.from.Status.Name }
 
 // cutOff reports whether the control port has not answered.
 func (v view) cutOff() bool { return v.Control.Failure != "" }
 
-// stopped reports whether the peer has announced its stop: at its control port, or in gossip before
-// it has closed that port.
+// stopped reports whether the peer has announced that it is stopping. The peer announces a stop at
+// its control port, or in gossip before it closes that port.
 func (v view) stopped() bool {
 	return v.Control.Failure == FailureLeaving || v.Control.Failure == FailureRefused && v.Gossip == membership.StatusLeft.String()
 }
 
-// where returns the views for which is holds.
+// where returns the views for which is(view) returns true.
 func where(views []view, is func(view) bool) []view {
 	return slices.DeleteFunc(slices.Clone(views), func(v view) bool { return !is(v) })
 }
 
-// connections adds what keeps nodes from reaching each other. One fault makes several probes fail,
-// so each step passes on only the views that it does not explain.
+// connections reports the faults that keep nodes from reaching each other. One fault makes several
+// probes fail, so each step passes on only the views that it does not explain.
 func (d *diagnosis) connections(silent []string) {
 	views := d.views()
 	troubled := where(views, func(v view) bool {
@@ -88,7 +88,7 @@ func (d *diagnosis) connections(silent []string) {
 	}
 }
 
-// connected adds that the connections are well, unless a finding says otherwise.
+// connected reports that the connections work, unless there is a finding about them.
 func (d *diagnosis) connected() {
 	switch {
 	case d.has(func(f Finding) bool { return f.Code == dnsBlocks.code }):
@@ -101,18 +101,20 @@ func (d *diagnosis) connected() {
 	}
 }
 
-// views returns the views of all nodes. It leaves out, and adds, nodes with another cluster key.
+// views returns the views of all nodes. If a node's cluster key differs from the key of all its
+// peers, views reports that node and omits its views.
 func (d *diagnosis) views() (views []view) {
 	for i := range d.nodes {
 		n := &d.nodes[i]
-		if others := n.keyDiffers(); len(others) > 1 { // that is its fault, not theirs
+		if others := n.keyDiffers(); len(others) > 1 { // this node has the wrong key, not its peers
 			d.add(keyMismatch, n.Status.Name, "%s has another cluster key than %s", n.Status.Name, phrase.Some(others)).
 				remedy(": %s, and restart the node", n.takeKey())
 			continue
 		}
 
 		for _, p := range n.Peers {
-			if v := d.excuseDelay(view{n, p}); v.Control != (kithtype.PortCheckup{}) { // it has a result
+			// The probe has a result.
+			if v := d.excuseDelay(view{n, p}); v.Control != (kithtype.PortCheckup{}) {
 				views = append(views, v)
 			}
 		}
@@ -120,7 +122,7 @@ func (d *diagnosis) views() (views []view) {
 	return views
 }
 
-// byPeer groups views by the peer that they are of, in the order of their first occurrence.
+// byPeer groups views by the probed peer. The groups are in the order of their first views.
 func byPeer(views []view) (groups [][]view) {
 	index := make(map[string]int)
 	for _, v := range views {
@@ -133,8 +135,9 @@ func byPeer(views []view) (groups [][]view) {
 	return groups
 }
 
-// stoppedPeers adds the peers that have stopped in order, and returns the views of the others. A peer
-// closes its ports one by one, so probes during its stop disagree, and look like faults of the network.
+// stoppedPeers reports the peers that have shut down cleanly, and returns the views of all other
+// peers. A peer closes its ports one by one, so probes during its shutdown disagree, and look like
+// network faults.
 func (d *diagnosis) stoppedPeers(views []view) []view {
 	stopped := make(map[string]bool)
 	for _, all := range byPeer(where(views, view.stopped)) {
@@ -147,7 +150,8 @@ func (d *diagnosis) stoppedPeers(views []view) []view {
 	return where(views, func(v view) bool { return !stopped[v.Name] })
 }
 
-// controlPort adds who does not reach the control port of a peer. all are the views of that peer.
+// controlPort reports the nodes that cannot reach a peer's control port. The argument contains all
+// views of that peer.
 func (d *diagnosis) controlPort(all []view) {
 	failed := where(all, view.cutOff)
 	if len(failed) == 0 {
@@ -173,8 +177,8 @@ func (d *diagnosis) controlPort(all []view) {
 	}
 }
 
-// silentObserver adds an observer without a sign of life, unless it has just gone. Observers may go
-// at any time, and one that does is unregistered within seconds.
+// silentObserver reports an observer that does not answer, unless it has only just disappeared.
+// Observers may stop at any time, and the cluster unregisters them within seconds.
 func (d *diagnosis) silentObserver(v view) {
 	if v.Control.Failure == FailureSilent && v.Gossip != membership.StatusAlive.String() {
 		d.add(observerSilent, v.Name, "the observer %s is still registered, and does not answer at %s",
@@ -183,9 +187,11 @@ func (d *diagnosis) silentObserver(v view) {
 	}
 }
 
-// otherPorts adds what else fails about a peer. all are the views in which its control port answers.
+// otherPorts reports the remaining failed probes of a peer. The argument contains the views in
+// which the peer's control port answers.
 func (d *diagnosis) otherPorts(all []view) {
-	// A node whose own control port is blocked gets no answers to its packets, and suspects all.
+	// A node whose own control port is blocked gets no answers to its packets, so it suspects all
+	// other nodes.
 	hearing := where(all, func(v view) bool { return !slices.Contains(d.blocked, v.origin()) })
 
 	if failed := where(hearing, func(v view) bool { return v.Packets.Failure != "" }); len(failed) > 0 {
@@ -221,7 +227,7 @@ func (n *Report) keyDiffers() (names []string) {
 	return names
 }
 
-// takeKey returns how the node gets the cluster key of the others.
+// takeKey returns instructions for giving this node the cluster key of the other nodes.
 func (n *Report) takeKey() string {
 	if path := n.keyFile(); path != "" {
 		return "copy theirs to " + path
@@ -229,7 +235,7 @@ func (n *Report) takeKey() string {
 	return "give it theirs, in Config.Key or the file of $KITH_KEY_FILE"
 }
 
-// giveKey returns how a peer gets the node's cluster key.
+// giveKey returns instructions for giving a peer this node's cluster key.
 func (n *Report) giveKey(peer string) string {
 	if path := n.keyFile(); path != "" {
 		return fmt.Sprintf("copy the right one with `scp %s %s:%[1]s`", phrase.Word(path), peer)
@@ -247,7 +253,8 @@ func (n *Report) keyFile() string {
 	return ""
 }
 
-// mostSpecific returns the failed view that says most: another key or program more than a silence.
+// mostSpecific returns the view with the most informative failure. For example, a wrong key or
+// another program at the port says more than a timeout.
 func mostSpecific(failed []view) view {
 	order := []string{"key", "program", FailureOther, FailureRefused, FailureSilent}
 	return slices.MinFunc(failed, func(a, b view) int {
@@ -266,7 +273,7 @@ func (d *diagnosis) ifGone(v view) string {
 	return fmt.Sprintf("if it is gone for good, run `kith peers remove %s`", v.Name)
 }
 
-// down adds a peer that no node reaches.
+// down reports a peer that no node can reach.
 func (d *diagnosis) down(all []view) {
 	v := mostSpecific(all)
 	ifGone := d.ifGone(v)
@@ -305,7 +312,7 @@ func (d *diagnosis) down(all []view) {
 // origins returns the names of the nodes that have these views.
 func origins(views []view) string { return names(views, view.origin) }
 
-// names lists the name that each view has, each one once.
+// names lists name(view) for all views, without duplicates.
 func names(views []view, name func(view) string) string {
 	var all []string
 	for _, v := range views {

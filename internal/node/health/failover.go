@@ -11,8 +11,9 @@ var (
 	noFailover = kind{"no-failover", notice, aboutQuorum, 0}
 )
 
-// failover adds that several machines depend on one of them. A cluster of one node, or with all its
-// voters on one machine, is not expected to fail over.
+// failover reports a cluster of several machines that cannot survive the loss of one particular
+// machine. A cluster of one node, or with all its voters on one machine, is not expected to fail
+// over.
 func (d *diagnosis) failover(n *Node) {
 	const onlyVoter = "there is no failover: %s is the only voter, and writes stop if it fails"
 
@@ -29,7 +30,7 @@ func (d *diagnosis) failover(n *Node) {
 	}
 }
 
-// sharedHost adds that a majority of the voters has one IP address, and the others do not.
+// sharedHost reports that a majority of the voters, but not all, share one IP address.
 func (d *diagnosis) sharedHost(voters []string, hosts map[string]netip.Addr) {
 	at := make(map[netip.Addr][]string)
 	for _, name := range voters {

@@ -8,7 +8,8 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-// kind is what all findings with one code have in common. Its comment is its row in the manual.
+// kind has the properties that all findings with one code share. The comment on each kind is also
+// its row in the manual.
 type kind struct {
 	code    string // never changes: alerts depend on it
 	level   string
@@ -55,7 +56,7 @@ const (
 	aboutPeersFile   = "peers file"
 )
 
-// maxShardProblems is how many problems with shards Status.Problems has.
+// maxShardProblems limits the problems with shards in Status.Problems.
 const maxShardProblems = 10
 
 // Finding is one result of a diagnosis.
@@ -79,7 +80,8 @@ func (k kind) finding(subject, cause string) Finding {
 	}
 }
 
-// remedy says what to do. format begins with the "; " or ": " that joins it to the cause.
+// remedy adds advice to the finding. format begins with the "; " or ": " that joins the advice to
+// the cause.
 func (f *Finding) remedy(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	f.Text, f.Remedy = f.Cause+text, strings.TrimLeft(text, ";: ")

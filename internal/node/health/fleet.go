@@ -10,11 +10,11 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// SmallCluster is the number of nodes up to which all are examined. In a larger cluster, that would
-// open a connection between every two of them.
+// SmallCluster is the size of the largest cluster in which all nodes are examined. In a larger
+// cluster, that would open a connection between every pair of nodes.
 const SmallCluster = 9
 
-// maxTroubled is how many further nodes that are missing or unreachable a node examines.
+// maxTroubled limits how many missing or unreachable nodes a node examines in addition.
 const maxTroubled = 16
 
 // Fleet is what a node knows about the others.
@@ -59,8 +59,8 @@ func (f Fleet) Examined() (names []string) {
 	return names
 }
 
-// Tried returns the nodes whose ports a node tries: those of [Fleet.Examined], and the observers of
-// a small cluster.
+// Tried returns the nodes whose ports a node probes: the result of [Fleet.Examined], plus the
+// observers if the cluster is small.
 func (f Fleet) Tried() []string {
 	names := f.Examined()
 	if observers := f.Observers(); len(names)+len(observers) <= SmallCluster {
@@ -69,9 +69,9 @@ func (f Fleet) Tried() []string {
 	return names
 }
 
-// Untried returns the observers that are not in [Fleet.Tried], and whose ports the node that
-// collects the checkups tries in addition: some that are registered and not alive, and with all,
-// those that are alive.
+// Untried returns the additional observers that the node which collects the checkups probes. These
+// are some of the registered observers that are not alive and, if all is true, all live observers.
+// The result excludes the nodes in [Fleet.Tried].
 func (f Fleet) Untried(all bool) (names []string) {
 	alive, tried := f.Observers(), f.Tried()
 	for _, o := range f.Registered {
@@ -86,9 +86,9 @@ func (f Fleet) Untried(all bool) (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(tried, name) })
 }
 
-// Asked returns the nodes that are asked for their checkups or events: this one, those of
-// [Fleet.Examined], and the observers of a small cluster. With all, it returns every listed peer and
-// every observer.
+// Asked returns the nodes that are asked for their checkups or events: this node, the result of
+// [Fleet.Examined], and the observers if the cluster is small. If all is true, it returns every
+// listed peer and every observer.
 func (f Fleet) Asked(self string, all bool) []string {
 	names := f.Examined()
 	if all {
@@ -136,9 +136,9 @@ type Coverage struct {
 	SilentObservers          []string
 }
 
-// coverage adds how much of a fleet was examined, and nothing for a cluster without observers of
-// which all nodes were asked. An observer that has not answered is no problem by itself: it may have
-// just gone. If it runs, the findings about its ports say more.
+// coverage reports how much of the cluster was examined. It reports nothing if there are no
+// observers and all nodes were asked. An observer that has not answered is not a problem by itself,
+// because it may have just stopped. If it is running, the findings about its ports say more.
 func (d *diagnosis) coverage(c Coverage) {
 	skipped := c.Listed + c.Observers - c.Asked
 	if c.Observers == 0 && skipped <= 0 {
@@ -158,7 +158,7 @@ func (d *diagnosis) coverage(c Coverage) {
 	d.fine(aboutFleet, "%s", text)
 }
 
-// untried adds the listed peers that are missing or silent, and whose ports no node has tried.
+// untried reports the listed peers that are missing or silent, and whose ports no node has probed.
 func (d *diagnosis) untried(silent []string) {
 	tried := make(map[string]bool)
 	for _, n := range d.nodes {
@@ -183,7 +183,7 @@ func (d *diagnosis) untried(silent []string) {
 	}
 }
 
-// partial reports whether some nodes that run have sent no checkup, or have not tried each other.
+// partial reports whether some running nodes have sent no checkup, or have not probed each other.
 func (d *diagnosis) partial() bool {
 	return slices.ContainsFunc(d.nodes, func(n Report) bool { return n.Status.Alive > len(n.Peers)+1 })
 }

@@ -16,16 +16,16 @@ var (
 // maxVacancies keeps the status small when a program has a group for each tenant.
 const maxVacancies = 10
 
-// UnreachableHolder is a node that has kept duties for longer than a takeover takes, without answering
-// on its message port.
+// UnreachableHolder is a leader or shard owner whose message port has not answered for longer than
+// a takeover takes.
 type UnreachableHolder struct {
 	Name   string
 	Addr   string   // of the port; "" if it has none
 	Duties []string // for which requests have failed
 }
 
-// unreachableHolders adds the nodes to which package forward cannot pass requests. This node stays
-// ready, because all others probably have the same finding.
+// unreachableHolders reports the nodes to which package forward cannot pass requests. This node
+// stays ready, because all other nodes probably have the same finding.
 func (d *diagnosis) unreachableHolders(n *Node) {
 	for _, h := range n.UnreachableHolders {
 		f := d.add(forwardUnreachable, h.Name, "HTTP requests for %s cannot be forwarded to %s", phrase.Some(h.Duties), h.Name)
@@ -41,9 +41,9 @@ func (d *diagnosis) unreachableHolders(n *Node) {
 type Vacancy struct {
 	Name    string
 	IsSet   bool
-	Shard   int    // one of those without a server
+	Shard   int    // one of the shards that no node serves
 	Holder  string // of the group or that shard; "" if there is none
-	Mistake string // the error of a set that the node has declared wrongly
+	Mistake string // the error, if this node has declared the set incorrectly
 }
 
 // String returns the text of the finding.
@@ -73,8 +73,8 @@ func (v Vacancy) finding() Finding {
 	return f
 }
 
-// vacancies adds the groups and sets whose requests no node serves. These are notices, because a failing
-// status would block the deploy that repairs the program.
+// vacancies reports the groups and sets whose requests no node serves. These findings are notices,
+// because a failing status would block the deployment that fixes the program.
 func (d *diagnosis) vacancies(n *Node) {
 	for _, v := range n.Vacancies[:min(len(n.Vacancies), maxVacancies)] {
 		d.notices = append(d.notices, v.finding())

@@ -17,7 +17,8 @@ var (
 )
 
 const (
-	// maxJobLateness allows for a takeover, and for a leader that has yet to notice a new time.
+	// maxJobLateness is how late a call may be without a warning. It allows for a takeover, and for
+	// a leader that has not noticed a new fire time yet.
 	maxJobLateness = 2 * time.Minute
 	// maxJobFindings keeps the status small when thousands of jobs share a fault.
 	maxJobFindings = 10
@@ -30,17 +31,18 @@ type Job struct {
 	Due            time.Time     // the next fire time
 	Late           time.Duration // since its call should have begun; negative before
 	Skipped        bool          // the last fire time had no call
-	Missed         time.Time     // the first fire time that an outage has cost; zero once the job is on time
+	Missed         time.Time     // the first fire time missed in an outage; zero once the job is on time
 	Error          string        // of the last call
 }
 
-// hasDefaultName reports whether the name is the function and a hash, which changes with the job.
+// hasDefaultName reports whether the job's name consists of the function's name and a hash. The
+// hash changes when the job changes.
 func (j Job) hasDefaultName() bool {
 	hash, ok := strings.CutPrefix(j.Name, j.Function+"-")
 	return ok && len(hash) == 8 && strings.Trim(hash, "0123456789abcdef") == ""
 }
 
-// jobs adds the scheduled calls that were not made, or have failed.
+// jobs reports the scheduled calls that were not made, or have failed.
 func (d *diagnosis) jobs(jobs []Job) {
 	called := make(map[string]bool)
 	for _, j := range jobs {

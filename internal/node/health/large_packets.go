@@ -14,12 +14,12 @@ var (
 	linkSlow = kind{"link-slow", problem, aboutConnections, 0}
 )
 
-// slowProbe is the time for a probe with large packets from which a link explains why a node does
-// not keep up.
+// slowProbe is the threshold for a slow link. If a probe with large packets takes this long, the
+// link explains why a node does not keep up.
 const slowProbe = 500 * time.Millisecond
 
 // losesLarge reports whether small packets reach the peer and large ones do not. The TLS handshake
-// itself has large packets in both directions, so it may be the one that fails.
+// itself has large packets in both directions, so the handshake may be the step that fails.
 func (v view) losesLarge() bool {
 	return v.Large.Failure != "" || v.Control.Accepted && Answers(v.Packets)
 }
@@ -27,8 +27,8 @@ func (v view) losesLarge() bool {
 // joins reports whether one of the two nodes of the view is called name.
 func (v view) joins(name string) bool { return v.Name == name || v.origin() == name }
 
-// largePackets adds the links that lose large packets, by the node that most of them have in
-// common. It returns the views of the other links.
+// largePackets reports the links that lose large packets, grouped by the node that most of these
+// links share. It returns the views of the other links.
 func (d *diagnosis) largePackets(views []view) (rest []view) {
 	lossy := where(views, view.losesLarge)
 	for left := lossy; len(left) > 0; {
@@ -39,7 +39,7 @@ func (d *diagnosis) largePackets(views []view) (rest []view) {
 		left = where(left, func(v view) bool { return !v.joins(node) })
 	}
 
-	// All else between two such nodes waits behind the packets that are lost.
+	// All other traffic between two such nodes waits behind the lost packets.
 	affected := make(map[[2]string]bool)
 	for _, v := range lossy {
 		affected[[2]string{v.origin(), v.Name}], affected[[2]string{v.Name, v.origin()}] = true, true
@@ -47,7 +47,7 @@ func (d *diagnosis) largePackets(views []view) (rest []view) {
 	return where(views, func(v view) bool { return !affected[[2]string{v.origin(), v.Name}] })
 }
 
-// commonNode returns the node that occurs in most views, of which there is at least one.
+// commonNode returns the node that occurs in the most views. views must not be empty.
 func commonNode(views []view) string {
 	count, nodes := make(map[string]int), []string{}
 	for _, v := range views {
@@ -83,8 +83,8 @@ func describeLinks(node string, links []view) string {
 	return fmt.Sprintf("between %s and its peers (%s)", node, others)
 }
 
-// slowLinks adds the slow links of nodes that do not keep up. Otherwise a slow link is no fault:
-// the nodes may be far apart.
+// slowLinks reports the slow links of nodes that do not keep up. For other nodes, a slow link is
+// not a fault: the nodes may be far apart.
 func (d *diagnosis) slowLinks(views []view) {
 	for _, n := range d.nodes {
 		if !n.lags() {

@@ -12,8 +12,8 @@ var (
 	namesAlike = kind{"names-alike", warning, aboutZones, 0}
 )
 
-// letterCase adds the zones and members whose names are probably misspelled. Two spellings of one
-// zone hide that its loss stops writes.
+// letterCase reports the zones and members whose names are probably misspelled. If one zone has two
+// spellings, kith cannot tell that the loss of that zone would stop writes.
 func (d *diagnosis) letterCase() {
 	check := func(what string, names iter.Seq[string]) {
 		seen := make(map[string]string)

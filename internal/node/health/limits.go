@@ -15,7 +15,7 @@ var (
 type Counts struct {
 	Sessions, Observers Count
 
-	// Slots are those of the longest queue, whose kind is "lock" or "group".
+	// Slots counts the slots of the longest queue, whose kind is "lock" or "group".
 	Slots                Count
 	QueueKind, QueueName string
 }
@@ -25,7 +25,7 @@ type Count struct{ Used, Limit int }
 
 func (c Count) isHigh() bool { return c.Used*5 > c.Limit*4 }
 
-// counts adds the numbers that have almost reached their limits.
+// counts reports the numbers that have almost reached their limits.
 func (d *diagnosis) counts(c Counts) {
 	if n := c.Sessions; n.isHigh() {
 		d.add(sessionsLow, "", "the cluster has %d of %d sessions, and clients get none at the limit", n.Used, n.Limit).

@@ -18,12 +18,13 @@ var (
 )
 
 const (
-	// busyShare is the share of the time above which processors or a disk count as short.
+	// busyShare is the utilization above which the processors or a disk count as a bottleneck.
 	busyShare = 0.7
 	// namedUsers is how many users of each kind a finding names.
 	namedUsers = 3
-	// A user is left out if the heaviest is bystander times as heavy, or if it weighs less than
-	// fewCalls: doctor makes requests, too.
+	// A finding omits a user whose weight is less than the heaviest user's weight divided by
+	// bystander. It also omits a user that weighs less than fewCalls calls, because kith doctor
+	// makes requests too.
 	bystander, fewCalls = 100, 5
 )
 
@@ -49,7 +50,8 @@ func (d *diagnosis) clusterLoad() {
 		slowDown(describeHandlers(sum.Handlers), clients, shards))
 }
 
-// load adds the overloads. callers is the remedy if calls wait, and users that of the other queues.
+// load reports overloads. short describes the bottleneck for writes. callers is the remedy if calls
+// wait for handlers, and users is the remedy for all other queues.
 func (d *diagnosis) load(short, users, callers string) {
 	writesWait := func(n Report) bool {
 		commits := n.Consensus.Leader != "" && n.Consensus.WriteWait == 0 // an outage fills the queues, too
@@ -82,7 +84,8 @@ func (d *diagnosis) namesOf(match func(Report) bool) (names []string) {
 	return names
 }
 
-// shortResource says what limits the writes. Processors come first: without them, fsyncs return late.
+// shortResource describes the resource that limits writes. It checks the processors first, because
+// fsyncs also return late when the processors are busy.
 func (d *diagnosis) shortResource() string {
 	votes := func(n Report) bool { return slices.Contains(Voters(n.Consensus), n.Status.Name) }
 	busy := func(n Report) bool { return n.Load.Processors > busyShare || d.isLate(n.Status.Name) }
@@ -104,7 +107,8 @@ func slowDown(users ...[]string) string {
 	return "slow down the heaviest users of the last minute: " + strings.Join(parts, "; ")
 }
 
-// describeUsers returns one phrase, or none without users. Clients choose the names, so it quotes them.
+// describeUsers returns a list with one phrase, or an empty list if there are no users to name. It
+// quotes the names, because clients choose them.
 func describeUsers(what, unit string, users []kithtype.Consumer) []string {
 	var each []string
 	for _, u := range users[:min(len(users), namedUsers)] {

@@ -9,7 +9,7 @@ var (
 	dnsBlocks = kind{"dns-blocks", problem, aboutDNS, 0}
 )
 
-// lookups adds the faults of DNS. It returns the views without those that had no address to try.
+// lookups reports DNS faults. It returns the remaining views, which had an address to probe.
 func (d *diagnosis) lookups(views []view) (rest []view) {
 	unanswered := func(v view) bool { return v.Lookup.Failure == FailureSilent || v.Lookup.Failure == FailureOther }
 	if failed := where(views, unanswered); len(failed) > 0 {
@@ -18,7 +18,7 @@ func (d *diagnosis) lookups(views []view) (rest []view) {
 			remedy("; only known addresses work until you repair DNS there (`getent hosts %s`)", failed[0].Lookup.Address)
 	}
 
-	// DNS may have no name for a peer that does not run. That is not its fault.
+	// DNS may have no record for a peer that is not running. That is not a DNS fault.
 	wrong := where(views, func(v view) bool {
 		return v.Lookup.Failure == FailureStale || v.Lookup.Failure == FailureUnknown && !v.cutOff()
 	})
@@ -32,7 +32,8 @@ func (d *diagnosis) lookups(views []view) (rest []view) {
 	return where(views, func(v view) bool { return !unanswered(v) || v.Control.Failure != FailureOther })
 }
 
-// kindOfLookups returns the kind of failed lookups: a warning while the peers answer all the same.
+// kindOfLookups returns the kind of finding for failed lookups. It is only a warning if the peers
+// still answer.
 func kindOfLookups(failed []view) kind {
 	if slices.ContainsFunc(failed, func(v view) bool { return v.cutOff() || v.Messages.Failure != "" }) {
 		return dnsBlocks

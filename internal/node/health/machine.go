@@ -26,7 +26,7 @@ type Machine struct {
 	PeersFile   *PeersFile
 	KeyFile     *KeyFile
 
-	Dir      string // has the state directories by default
+	Dir      string // the default parent of the state directories
 	DiskFree int64  // bytes
 
 	Probed   *kithtype.Checkup     // the host name, and the control ports of the peers elsewhere
@@ -40,14 +40,14 @@ type PeersFile struct {
 	Path, Error string
 	Peers       int
 	Warnings    []string
-	Local       []string // doubts about addresses, which may work all the same
+	Local       []string // warnings about addresses that may still work
 }
 
 // KeyFile is the result of reading the file with the cluster key.
 type KeyFile struct {
 	Path, Error string
 	Missing     bool
-	Reader      string   // the user or group that can use it, if the command's own cannot
+	Reader      string   // the user or group that can use it, if the command's user cannot
 	Rotation    []string // a sentence, if the key is being rotated
 }
 
@@ -114,7 +114,7 @@ func (d *diagnosis) keyFile(f *KeyFile) {
 	}
 }
 
-// ownPeer adds whether the peer that belongs on this machine runs.
+// ownPeer reports whether the peer that is listed for this machine is running.
 func (d *diagnosis) ownPeer(m *Machine) {
 	switch p := m.Own; {
 	case m.Unlisted:

@@ -27,12 +27,13 @@ var (
 	nodeStranded = kind{"node-stranded", problem, aboutMembers, unhealthy}
 )
 
-// minFailing is how long a member must be stuck to be reported. A new leader needs a moment to judge.
+// minFailing is how long a member must be stuck to be reported. A new leader needs a moment to
+// assess the members.
 const minFailing = 2 * time.Second
 
 func isStuck(m kithtype.ConsensusMember) bool { return m.Verdict == "stuck" && m.Failing >= minFailing }
 
-// members adds what the leader and the voters know about the other nodes.
+// members reports what the leader and the voters know about the other nodes.
 func (d *diagnosis) members() {
 	c := d.bestInformed().Consensus
 	for _, p := range c.Pending {
@@ -86,7 +87,7 @@ func (d *diagnosis) stretchedSessions() {
 	}
 }
 
-// verdicts adds the members that answer the leader and do not keep up.
+// verdicts reports the members that answer the leader but do not keep up.
 func (d *diagnosis) verdicts(c *kithtype.ConsensusStatus) {
 	for _, m := range c.Members {
 		switch {
@@ -99,7 +100,7 @@ func (d *diagnosis) verdicts(c *kithtype.ConsensusStatus) {
 	}
 }
 
-// stranded adds the nodes without a vote that reach a voter and not the leader.
+// stranded reports the learners and observers that reach a voter, but not the leader.
 func (d *diagnosis) stranded() {
 	var names []string
 	for _, n := range d.nodes {

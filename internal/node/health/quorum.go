@@ -19,11 +19,11 @@ var (
 	voterLinkDown = kind{"voter-link-down", warning, aboutQuorum, 0}
 )
 
-// takingPart are the states of a node that takes part in consensus, from the one that knows least
-// about the voters to the one that knows most.
+// takingPart lists the states of a node that takes part in consensus. The later a state is in the
+// list, the more a node in that state knows about the voters.
 var takingPart = []string{"stalled", "observer", "learner", "candidate", "follower", "leader"}
 
-// quorum adds how many failures the cluster tolerates.
+// quorum reports how many failures the cluster tolerates.
 func (d *diagnosis) quorum() {
 	best := d.bestInformed()
 	c, voters := best.Consensus, Voters(best.Consensus)
@@ -85,8 +85,8 @@ func (d *diagnosis) absentVoters() (missing, impaired []string) {
 	return missing, impaired
 }
 
-// brokenVoterLink adds that two voters which count do not reach each other. Then the cluster
-// depends on those that reach both.
+// brokenVoterLink reports two working voters that cannot reach each other. The cluster then depends
+// on the voters that reach both.
 func (d *diagnosis) brokenVoterLink(voters, absent []string) {
 	counts := func(name string) bool { return slices.Contains(voters, name) && !slices.Contains(absent, name) }
 	for i, n := range d.nodes {
@@ -106,7 +106,7 @@ func hears(n Report, name string) bool {
 	return slices.ContainsFunc(n.Consensus.Members, func(m kithtype.ConsensusMember) bool { return m.Name == name && m.Connected })
 }
 
-// describeAbsent names the voters that do not count, "" if there are none.
+// describeAbsent names the missing and impaired voters. It returns "" if there are none.
 func describeAbsent(missing, impaired []string) string {
 	switch {
 	case len(impaired) > 0 && len(missing) > 0:
@@ -119,8 +119,8 @@ func describeAbsent(missing, impaired []string) string {
 	return ""
 }
 
-// leaderless adds the nodes that know no leader while the cluster has one. A stalled node says so
-// itself.
+// leaderless reports the nodes that know of no leader although the cluster has one. It skips
+// stalled nodes, which report their own problem.
 func (d *diagnosis) leaderless() {
 	leader := d.bestInformed().Consensus.Leader
 	var names []string
@@ -154,8 +154,8 @@ func (n *Report) hasLostState() bool {
 	return n != nil && n.Consensus != nil && n.Consensus.RaftID == 0 && slices.Contains([]string{"joining", "lost"}, n.Consensus.State)
 }
 
-// lacksQuorum reports whether no node knows a leader. Without any node, it goes by the ports that
-// answer.
+// lacksQuorum reports whether no node knows a leader. If no node has sent a checkup, it decides by
+// the ports that answer.
 func (d *diagnosis) lacksQuorum() bool {
 	return !slices.ContainsFunc(d.nodes, func(n Report) bool {
 		if n.Consensus != nil {
@@ -179,7 +179,7 @@ func (d *diagnosis) majorityAdvice() string {
 }
 
 // majorityStopped reports whether so many voters have certainly stopped, or lost their state, that
-// the others are no majority. If no node knows the voters, all peers count.
+// the remaining voters are not a majority. If no node knows the voters, all peers count as voters.
 func (d *diagnosis) majorityStopped() bool {
 	var voters []string
 	if first := d.nodes[0]; first.Consensus != nil {
@@ -208,7 +208,7 @@ func (d *diagnosis) fails(name string) bool {
 	})
 }
 
-// triedBy returns how each node reaches a peer.
+// triedBy returns each node's result of probing a peer.
 func (d *diagnosis) triedBy(name string) (all []kithtype.PeerCheckup) {
 	for _, n := range d.nodes {
 		if i := slices.IndexFunc(n.Peers, func(p kithtype.PeerCheckup) bool { return p.Name == name }); i >= 0 {

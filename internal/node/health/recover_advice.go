@@ -10,8 +10,9 @@ import (
 )
 
 // recoverAdvice returns the remedy for a majority that does not return. kith recover discards
-// writes, and beside a majority that runs it makes a second cluster. So the advice names it only
-// if stopped is set: the voters have certainly stopped. Silent ones may merely be cut off.
+// writes, and creates a second cluster if the majority is still running. So the advice mentions
+// that command only if stopped is true, which means that the voters have certainly stopped. Silent
+// voters may merely be cut off.
 func recoverAdvice(stopped bool) string {
 	if stopped {
 		return "if a majority of the voters is lost for good, stop the other nodes and run `kith recover` on the one with the newest state"
@@ -20,8 +21,8 @@ func recoverAdvice(stopped bool) string {
 		`follow "The majority is lost" in docs/operations.md`
 }
 
-// resetAdvice replaces recoverAdvice for a removed node, whose cluster exists without the voters that
-// it waits for.
+// resetAdvice replaces recoverAdvice for a removed node. Such a node waits for former voters, while
+// its cluster continues without them.
 func resetAdvice(s kithtype.Status) string {
 	return fmt.Sprintf("to add %s again, stop it, run `kith reset --dir %s`, and start it", s.Name, phrase.Word(s.Dir))
 }

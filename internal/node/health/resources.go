@@ -42,7 +42,7 @@ const (
 // replyHops is how many goroutines handle a checkup between its end and its arrival.
 const replyHops = late.RoundTrip + 2
 
-// clocks adds nodes whose clock differs from that of the median.
+// clocks reports nodes whose clock differs from the median of all clocks.
 func (d *diagnosis) clocks() {
 	ahead := make([]time.Duration, len(d.nodes))
 	for i, n := range d.nodes {
@@ -77,7 +77,7 @@ func HasSlowSyncs(c *kithtype.Checkup) bool {
 	return c.SyncP99 > maxSync && c.Consensus.Syncs >= minSyncs
 }
 
-// disks adds those that are slow or almost full.
+// disks reports disks that are slow or almost full.
 func (d *diagnosis) disks() {
 	least, slowest := int64(-1), time.Duration(0)
 	for _, n := range d.nodes {
@@ -105,7 +105,7 @@ func (d *diagnosis) disks() {
 	}
 
 	if slices.ContainsFunc(d.nodes, func(n Report) bool { return n.Consensus.Stalled > 0 || n.Consensus.DiskFull }) {
-		return // the node names the cause, and the figures are of the writes that have returned
+		return // the node names the cause, and the figures omit the write that hangs
 	}
 	if least < 0 {
 		d.fine(aboutDisks, "not used, or unknown")
@@ -117,7 +117,7 @@ func (d *diagnosis) disks() {
 	d.fine(aboutDisks, "at least %d MiB free; 99 of 100 writes take less than %v", least>>20, slowest.Round(10*time.Microsecond))
 }
 
-// files adds processes that may run out of file descriptors.
+// files reports processes that may run out of file descriptors.
 func (d *diagnosis) files() {
 	const remedy = "raise LimitNOFILE in its systemd unit, or `ulimit -n`, and restart it"
 	most := 0
@@ -139,7 +139,7 @@ func (d *diagnosis) files() {
 	d.fine(aboutFiles, "at most %d file descriptors in use", most)
 }
 
-// quota adds that the keys or the locks have almost reached their limit.
+// quota reports when the keys or the locks have almost reached their quota.
 func (d *diagnosis) quota() {
 	for _, n := range d.nodes {
 		used, limit := uint64(n.Consensus.StateBytes), n.StateLimit
@@ -159,7 +159,7 @@ func (d *diagnosis) quota() {
 	}
 }
 
-// lockQuota adds that locks, groups, shards and sessions have almost reached their limit.
+// lockQuota reports when locks, groups, shards and sessions have almost reached their quota.
 func (d *diagnosis) lockQuota(used, limit uint64) {
 	if used <= limit/5*4 {
 		return
@@ -178,8 +178,8 @@ func (d *diagnosis) lockQuota(used, limit uint64) {
 // baseMiB is what a node needs for the tail of its log, its history and its buffers.
 const baseMiB = 64
 
-// memory adds nodes whose limit is too low for a state that fills the quota. The benchmark "memory"
-// checks both factors.
+// memory reports nodes whose memory limit is too low for a state that fills the quota. The
+// benchmark "memory" checks both factors.
 func (d *diagnosis) memory() {
 	for _, n := range d.nodes {
 		factor, remedy := 3.0, "set GOMEMLIMIT to nine tenths of that"

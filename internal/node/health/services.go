@@ -12,8 +12,8 @@ var (
 	instanceWithdrawn = kind{"instance-withdrawn", warning, aboutServices, 0}
 )
 
-// services adds those with instances that have withdrawn. The instances of clients are in the status
-// of no node.
+// services reports the services that have withdrawn instances. Instances that clients have
+// registered do not appear in any node's status.
 func (d *diagnosis) services(views []service.View) {
 	for _, view := range views {
 		withdrawn := slices.DeleteFunc(slices.Clone(view.Withdrawn), func(i service.Instance) bool { return i.Address == "" })

@@ -13,8 +13,8 @@ var (
 // maxStragglers is how many names of work a node reports.
 const maxStragglers = 8
 
-// stragglers adds the work that was told to stop and has not. The node stays ready, because all
-// replicas of the program have the same bug.
+// stragglers reports work that was told to stop but is still running. The node stays ready, because
+// all replicas of the program have the same bug.
 func (d *diagnosis) stragglers(n *Node) {
 	for _, w := range n.Stragglers[:min(len(n.Stragglers), maxStragglers)] {
 		others := ""

@@ -17,7 +17,8 @@ type SilentHolder struct {
 	TTL  time.Duration
 }
 
-// takeovers adds what long takeovers wait for. Without a leader, they wait for that instead.
+// takeovers reports the silent nodes whose long sessions delay a takeover. It reports nothing
+// without a leader, because takeovers then wait for an election instead.
 func (d *diagnosis) takeovers(n *Node) {
 	if n.Consensus.Leader == "" {
 		return

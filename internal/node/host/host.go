@@ -46,8 +46,8 @@ type Host struct {
 	// Killed reports whether a simulated process has been killed, so that its work must end at once.
 	// It is nil on a real machine.
 	Killed func() bool
-	// Pristine means that no cluster has ever existed on the network, so that a node need not
-	// listen for one.
+	// Pristine means that no cluster has ever existed on the network, so a node need not wait to
+	// hear from an existing cluster.
 	Pristine bool
 	// SnapshotBytes is the size of the log that triggers a snapshot; 0 means the default of package
 	// consensus.
@@ -120,8 +120,8 @@ func systemAddresses() (addresses []netip.Addr, _ error) {
 	return addresses, nil
 }
 
-// addressesError explains why a system does not list its addresses. A sandbox chooses the error of a
-// call that it refuses, so any but a shortage of sockets may come from one.
+// addressesError explains why a system does not list its addresses. A sandbox can refuse the call
+// with any error. So every error except a shortage of sockets may come from a sandbox.
 func addressesError(err error, system string) error {
 	if system != "linux" || sockerr.Exhausted(err) {
 		return fmt.Errorf("cannot list the addresses of this machine: %w", err)

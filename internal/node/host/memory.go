@@ -13,11 +13,12 @@ import (
 // is unknown.
 func MemoryLimit() int64 { return cgroupLimit(os.DirFS("/")) }
 
-// noLimit is below the number that version 1 of cgroups shows instead of "max".
+// noLimit is the threshold for "unlimited". Version 1 of cgroups shows an even larger number
+// instead of "max".
 const noLimit = 1 << 62
 
-// cgroupLimit returns the lowest limit of the process's cgroup and of those above it. A container
-// may see its own cgroup as the root, so directories that are missing do not count.
+// cgroupLimit returns the lowest limit of the process's cgroup and its ancestors. A container may
+// see its own cgroup as the root, so directories that are missing do not count.
 func cgroupLimit(root fs.FS) (lowest int64) {
 	own, _ := fs.ReadFile(root, "proc/self/cgroup") // other systems have no such file
 	for line := range strings.Lines(string(own)) {
@@ -44,8 +45,8 @@ func cgroupLimit(root fs.FS) (lowest int64) {
 	return lowest
 }
 
-// memoryMount returns the directory of a hierarchy of version 1. One with several controllers has
-// all their names, or a link for each.
+// memoryMount returns the directory of a cgroup v1 hierarchy. If a hierarchy has several
+// controllers, its directory is named after all of them, or each controller has a link to it.
 func memoryMount(root fs.FS, controllers string) string {
 	mount := "sys/fs/cgroup/" + controllers
 	if _, err := fs.Stat(root, mount); err != nil {

@@ -25,7 +25,7 @@ func Descriptors() (open, limit int) {
 		limit = int(min(uint64(l.Cur), math.MaxInt32))
 	}
 	if entries, err := os.ReadDir("/dev/fd"); err == nil {
-		open = len(entries) - 1 // without that of the directory
+		open = len(entries) - 1 // minus the descriptor that reads the directory
 	}
 	return open, limit
 }

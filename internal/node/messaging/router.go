@@ -12,7 +12,8 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-// Router keeps a Messenger informed where the other nodes are. It is safe for concurrent use.
+// Router keeps a Messenger up to date with the addresses of the other nodes. It is safe for
+// concurrent use.
 type Router struct {
 	messenger *Messenger
 	list      *peerlist.List
@@ -43,8 +44,8 @@ func (r *Router) Update() {
 	r.messenger.SetPeers(r.list.Get(), r.withRegistered(r.gossip.Members()))
 }
 
-// GossipChanged acts on a new view of gossip. It does not block. If the only news is that
-// observers have joined, it leaves them to Run, which takes many at once.
+// GossipChanged acts on a new view of gossip. It does not block. If the only news is that observers
+// have joined, it leaves the update to Run, which handles many observers at once.
 func (r *Router) GossipChanged(view membership.View) {
 	urgent := func(c membership.Change) bool {
 		return !c.Member.Observer || c.Kind != membership.Joined
@@ -56,7 +57,8 @@ func (r *Router) GossipChanged(view membership.View) {
 	}
 }
 
-// Run follows the observers of the replicated state, and the new ones of gossip, until ctx ends.
+// Run updates the routes when the observers in the replicated state change, or gossip reports new
+// observers. It blocks until ctx ends.
 func (r *Router) Run(ctx context.Context) {
 	changed, cancel := r.raft.WatchObservers()
 	defer cancel()

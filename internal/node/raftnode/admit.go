@@ -13,8 +13,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// ClusterIn returns the ID of the cluster whose member a state directory holds, "" if there is none
-// or if that cannot be read. It blocks for the disk.
+// ClusterIn returns the ID of the cluster that a member's state directory belongs to. It returns ""
+// if the directory has no member's state, or cannot be read. It blocks on the disk.
 func ClusterIn(fs disk.FS, dir string) string {
 	id, _, err := bootstrap.InDirectory(fs, dir).Load()
 	if err != nil || id.Record == nil {
@@ -49,8 +49,10 @@ func (n *Node) admit(ctx context.Context, name string, pid uint32, directory str
 	return 0, fmt.Errorf("the cluster does not admit %s: %v %s", name, result.GetCode(), result.GetDetail())
 }
 
-// Refuse returns why a handshake is refused: the caller's release is too old for the cluster (S9), it
-// counts the lists of another cluster, or it is a member that has left the cluster, and may not know that. Nil accepts it.
+// Refuse returns the reason to refuse a handshake, or nil to accept it. A caller is refused if its
+// release is too old for the cluster (S9), or if it asks for this node's peers list on behalf of
+// another cluster. A member that has left the cluster is refused too; it may not know that it has
+// left.
 func (n *Node) Refuse(hello link.Hello) *link.Refusal {
 	replica := n.current()
 	if replica == nil || hello.Purpose == link.Probe {

@@ -19,15 +19,18 @@ import (
 )
 
 const (
-	// announcePause is the time between two announcements, and the limit of each. It is half of listenTime.
+	// announcePause is the time between two announcements, and the timeout of each. It is half of
+	// listenTime.
 	announcePause = time.Second
 	// maxAnnouncements bounds the peers that are dialled at once.
 	maxAnnouncements = 64
-	// learnerAnnouncements is the number of voters that a bootstrap has at most.
+	// learnerAnnouncements limits the peers that could form a cluster (see firstPeers). It equals
+	// the maximum number of voters in a bootstrap.
 	learnerAnnouncements = 5
 
-	// voterSilence is how long a voter hears nothing of a member before it dials it, and silenceTick
-	// how often it checks that. With a handshake at round trips of 300 ms, the sum is below listenTime.
+	// voterSilence is how long a member must be silent before a voter dials it. silenceTick is the
+	// interval between checks. Both together, plus a handshake with round trips of 300 ms, are
+	// shorter than listenTime.
 	voterSilence = 600 * time.Millisecond
 	silenceTick  = 200 * time.Millisecond
 	// learnerSurveyTicks is the time between two surveys of a learner without a leader.
@@ -35,17 +38,18 @@ const (
 	// observerSilence is the same for observers, which get a ping each second, and for learners. It is
 	// longer, because there can be hundreds of them.
 	observerSilence = 1400 * time.Millisecond
-	// memberFoundPause is how long an observer leaves out a member that has answered. A fleet must not
-	// keep the remaining members busy with handshakes.
+	// memberFoundPause is how long an observer stops dialling a member that has answered. Otherwise
+	// many observers would keep the remaining members busy with handshakes.
 	memberFoundPause = 10 * time.Second
 )
 
-// announce dials the listed peers that are silent or not connected, until it is closed. One that
-// starts with an empty disk and an outdated list learns from the handshake that its cluster exists
-// (S1). Raft does not suffice for that: it dials members only, and waits long for silent hosts.
+// announce dials the listed peers that are silent or not connected, until the node is closed. A
+// peer that starts with an empty disk and an outdated list learns from the handshake that its
+// cluster exists (S1). Raft's own dials are not enough: Raft dials only members, and waits a long
+// time for silent hosts.
 //
-// The answers also show which peer has become which member. Otherwise this node would look for one
-// that has returned under a new Raft ID at the address of every peer.
+// The answers also show which peer has become which member. Otherwise this node would have to try
+// every peer's address to find a member that has returned under a new Raft ID.
 func (n *Node) announce() {
 	var dials sync.WaitGroup
 	defer dials.Wait()
@@ -80,9 +84,9 @@ func (n *Node) announce() {
 	}
 }
 
-// silentPeers returns the peers that could form a cluster and that this node does not hear. It
-// leaves them to a leader that it hears. Raft's view does not suffice: on a slow cluster, its
-// time-outs are longer than listenTime.
+// silentPeers returns the peers that could form a new cluster, and that this node has not heard
+// from recently. It returns none if this node hears the leader, because the leader dials them.
+// Raft's view is not enough: on a slow cluster, its timeouts are longer than listenTime.
 func (n *Node) silentPeers(s consensus.Status) []*peers.Peer {
 	limit := voterSilence
 	if s.State == "learner" {
@@ -94,8 +98,8 @@ func (n *Node) silentPeers(s consensus.Status) []*peers.Peer {
 	return slices.DeleteFunc(firstPeers(n.others()), func(p *peers.Peer) bool { return n.link.Hears(p.Name, limit) })
 }
 
-// announcesTo returns the peers that this node may dial. Learners have no connections to each other, so
-// they keep to the peers that could form a cluster.
+// announcesTo returns the peers that this node may dial. Learners have no connections to each
+// other, so they dial only the peers that could form a cluster.
 func (n *Node) announcesTo(s consensus.Status) []*peers.Peer {
 	others := n.others()
 	if s.State != "learner" {
@@ -111,9 +115,10 @@ func firstPeers(others []*peers.Peer) []*peers.Peer {
 	return others[:min(len(others), learnerAnnouncements)]
 }
 
-// unconnected returns the peers that are not connected members, a random choice if there are too many.
-// A leader also returns those that do not answer it: the connection to a host that has lost its power
-// can last longer than the host's replacement listens.
+// unconnected returns the peers that are not connected members, or a random subset if there are too
+// many. On a leader, it also returns the members that do not answer. A connection to a host that
+// has lost power can stay open for longer than the host's replacement listens for an existing
+// cluster.
 func unconnected(list []*peers.Peer, s consensus.Status) []*peers.Peer {
 	connected := make(map[string]bool, len(s.Members))
 	for _, m := range s.Members {
@@ -125,8 +130,8 @@ func unconnected(list []*peers.Peer, s consensus.Status) []*peers.Peer {
 	return list[:min(len(list), maxAnnouncements)]
 }
 
-// dialAll probes the peers. With survey it also looks for members at the addresses to join, which
-// may be newer than those of the peers.
+// dialAll probes the peers. If survey is true, it also looks for members at the addresses to join,
+// which may be more recent than the peers' addresses.
 func (n *Node) dialAll(list []*peers.Peer, survey bool) {
 	ctx, cancel := n.cfg.Late.WithTimeout(n.running, announcePause, late.Handshake)
 	defer cancel()
@@ -158,7 +163,8 @@ func (n *Node) Survey(ctx context.Context) {
 		return
 	}
 
-	// Rounds overlap: a load balancer can lead each to another node, also to one that is gone.
+	// Rounds overlap, because a load balancer can send each round to a different node, including a
+	// node that is gone.
 	var rounds sync.WaitGroup
 	defer rounds.Wait()
 	for wakeup.Sleep(ctx, announcePause/2) {
@@ -166,9 +172,10 @@ func (n *Node) Survey(ctx context.Context) {
 	}
 }
 
-// announceObserver is announce for an observer that hears no voter. The voters may return with
-// empty disks at any address to join, or wherever their host names lead by then (S20). Seeking them
-// does not suffice: it begins late, tries a few addresses, and repeats less often than they listen.
+// announceObserver is announce for an observer that hears no voter. The voters may restart with
+// empty disks at any address to join, or at a new address of their host names (S20). The observer's
+// normal search for voters is not enough: it begins late, tries only a few addresses, and its
+// interval is longer than the time for which new voters listen.
 func (n *Node) announceObserver() {
 	reads, due := n.link.ObserveReads(), time.Now().Add(observerSilence)
 	members := make(map[string]time.Time) // when they have answered, by address

@@ -47,18 +47,18 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return r.Barrier(ctx)
 }
 
-// awaitMissed is Barrier for the node itself: it does not count as a call, and may fail silently.
+// awaitMissed is Barrier for internal use: it does not count as a call, and it ignores errors.
 func (n *Node) awaitMissed(ctx context.Context) {
 	if r, err := n.Replica(ctx); err == nil {
-		_ = r.Barrier(ctx) // otherwise the node's own copy serves
+		_ = r.Barrier(ctx) // on failure, reads use the node's local state
 	}
 }
 
 // Meter returns the counters of this node's work.
 func (n *Node) Meter() *usage.Meter { return &n.meter }
 
-// Ready is Barrier, and also waits until this node votes, if it is to be a voter. From then on
-// another node may stop.
+// Ready is like Barrier. If this node is to become a voter, Ready also waits until it is one. After
+// that, it is safe to stop another node.
 func (n *Node) Ready(ctx context.Context) error {
 	if n.Leaving() {
 		return errLeaving()
@@ -74,8 +74,8 @@ func (n *Node) Ready(ctx context.Context) error {
 	return r.Ready(ctx)
 }
 
-// AwaitReturn blocks while this node turns out to be a removed member and returns as a new one, or
-// until ctx ends. Calls fail with ErrRemoved during that time.
+// AwaitReturn blocks while this node, after learning of its removal, rejoins as a new member. It
+// also returns when ctx ends. Calls fail with ErrRemoved during that time.
 func (n *Node) AwaitReturn(ctx context.Context) {
 	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: 250 * time.Millisecond}
 	for errors.Is(n.Barrier(ctx), outcome.ErrRemoved) {
@@ -87,8 +87,9 @@ func (n *Node) AwaitReturn(ctx context.Context) {
 
 var errNoState = errors.New("kith: no state yet")
 
-// View runs fn with this node's copy of the state, which fn must not keep or change. It fails while there is none, or
-// only one that is catching up. After a restart, the error contains a *replica.ReplayError at first.
+// View runs fn with this node's copy of the state, which fn must not keep or change. It fails while
+// the node has no copy, or its copy is still catching up. After a restart, the error contains a
+// *replica.ReplayError at first.
 func (n *Node) View(fn func(*state.Machine)) error {
 	if n.parent.Err() != nil {
 		return &outcome.Error{Op: "read state", Err: context.Cause(n.parent)}
@@ -154,7 +155,7 @@ func (n *Node) Replica(ctx context.Context) (*consensus.Replica, error) {
 			return replica, nil
 		}
 		outsider := n.outsider()
-		if outsider != outcome.ErrNotMember { // this one can be added to the peers list at any moment
+		if outsider != outcome.ErrNotMember { // an unlisted node can be added to the peers list at any moment
 			err = cmp.Or(err, outsider)
 		}
 		if err != nil {
@@ -194,7 +195,7 @@ func (n *Node) waitError(err error) error {
 
 // warnWaiting logs once a minute that calls wait for the bootstrap, and for which peers.
 func (n *Node) warnWaiting() {
-	if n.bootstrap.Listening() { // that is part of each first start
+	if n.bootstrap.Listening() { // listening is a normal part of a first start
 		return
 	}
 

@@ -11,20 +11,21 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 )
 
-// Two nodes that run as one member have copies of one state directory, and the one that started
-// later must not use its copy (S3). Neither can know which of them has the original.
+// If two nodes run as the same member, they have copies of the same state directory. The node that
+// started later must not use its copy (S3). Neither node can know which has the original.
 
-// copyTimeout bounds the question to the node that has this node's name.
+// copyTimeout limits the request to another node that uses this node's name.
 const copyTimeout = 2 * time.Second
 
-// errCopied returns why this node cannot continue beside a node with another name and its Raft ID.
+// errCopied returns the error for a node that has met another node with a different name, but the
+// same Raft ID.
 func errCopied(other link.Identity) error {
 	return fmt.Errorf("%w: %s at %s runs as the same member and started first: this node's state directory was copied "+
 		"to that machine, or is a copy of its own; empty the state directory of a cloned machine before its first start",
 		outcome.ErrStateLost, other.Name, other.Addr)
 }
 
-// copiedError is the error of a node whose name and state another node has.
+// copiedError means that another node has both this node's name and its state.
 type copiedError struct {
 	text  string
 	cause error
@@ -54,7 +55,7 @@ func (n *Node) ExplainName(ctx context.Context, holder netip.AddrPort, err error
 		n.cfg.Name, holder, n.link.Addr(), n.cfg.Dir)}
 }
 
-// isSameMember reports whether the node at addr runs as the member that this node is.
+// isSameMember reports whether the node at addr runs as the same member as this node.
 func (n *Node) isSameMember(ctx context.Context, addr netip.AddrPort) bool {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, copyTimeout, late.Handshake)
 	defer cancel()

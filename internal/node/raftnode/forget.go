@@ -10,8 +10,9 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// ForgetPeers removes peers from the agreed list that have not been alive for this time, while this node leads. Voters stay: without them
-// the cluster would tolerate fewer failures. ForgetPeers returns when ctx ends.
+// ForgetPeers runs until ctx ends. While this node leads, it removes from the agreed list the peers
+// that have been down for the given duration. It never removes voters, because the cluster would
+// then tolerate fewer failures.
 func (n *Node) ForgetPeers(ctx context.Context, after time.Duration) {
 	ticker := time.NewTicker(min(after/10, time.Minute))
 	defer ticker.Stop()

@@ -21,7 +21,8 @@ const (
 	lastCheck  = time.Minute
 )
 
-// probe returns the nodes that answer at the addresses, except at skip, by name.
+// probe returns the nodes that answer at addrs, sorted by name. It does not dial the addresses in
+// skip.
 func (n *Node) probe(ctx context.Context, addrs []string, skip ...string) []link.Identity {
 	ctx, cancel := n.cfg.Late.WithTimeout(ctx, probeTimeout, late.Handshake)
 	defer cancel()
@@ -34,7 +35,7 @@ func (n *Node) probe(ctx context.Context, addrs []string, skip ...string) []link
 // the network is split, and nothing else makes them meet.
 func (n *Node) watchJoinAddrs() {
 	for pause := firstCheck; len(n.cfg.JoinAddrs) > 0 && wakeup.Sleep(n.running, pause); pause = min(2*pause, lastCheck) {
-		// In a sound cluster, this leaves no address to dial.
+		// In a healthy cluster, this leaves no address to dial.
 		skip := []string{n.link.Addr().String()}
 		for name, addr := range n.cfg.Contacts() {
 			if n.cfg.Alive(name) {
@@ -45,8 +46,8 @@ func (n *Node) watchJoinAddrs() {
 	}
 }
 
-// CheckJoinAddrs updates [Node.JoinWarnings] and [Node.RemovalWitness] now. It blocks for a second at
-// most, or three without a leader, unless nodes are late.
+// CheckJoinAddrs updates [Node.JoinWarnings] and [Node.RemovalWitness] now. It blocks for one
+// second at most, or three seconds without a leader. Scheduling delays extend these limits.
 func (n *Node) CheckJoinAddrs(ctx context.Context) { n.checkJoinAddrs(ctx, nil) }
 
 func (n *Node) checkJoinAddrs(ctx context.Context, skip []string) {

@@ -34,9 +34,9 @@ func (n *Node) Leave(ctx context.Context) {
 	}
 }
 
-// recordTime commits an entry without an effect if a key has a TTL. When all nodes have stopped,
-// agreed time continues from the last entry (S17). Every node does this, because the leader may be
-// the last to stop, and then has no majority.
+// recordTime commits an entry that only records the time, if any key has a TTL. When all nodes have
+// stopped, agreed time continues from the last entry (S17). Every node does this, because the
+// leader may be the last to stop, and then has no majority.
 func (n *Node) recordTime(ctx context.Context, replica *consensus.Replica) {
 	expires := false
 	replica.View(func(m *state.Machine) { _, expires = m.NextExpiry() })
@@ -100,7 +100,8 @@ func (n *Node) leaveStep(ctx context.Context, limit time.Duration, do func(conte
 	}
 }
 
-// removeSelf removes this node's entry, and waits while the change that follows needs its vote.
+// removeSelf removes this node's entry, and waits as long as the resulting change of the voters
+// needs this node's vote.
 func (n *Node) removeSelf(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

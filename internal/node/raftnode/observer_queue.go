@@ -10,20 +10,24 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus"
 )
 
-// The start of an observer costs each voter several handshakes, and every node some gossip. If a
-// hundred start at once and the voters are short of processor time, those handshakes time out and are
-// repeated, and none gets in. So a member lets a few begin at a time, as fast as they get registered.
+// Starting an observer costs each voter several handshakes, and every node some gossip. If a
+// hundred observers start at once while the voters are short of CPU time, the handshakes time out
+// and are retried, and no observer gets registered. So a member lets only a few observers start at
+// a time, and admits the next when one is registered.
 
 const (
 	// maxStarting is how many observers a member lets start at a time.
 	maxStarting = 2
-	// startPatience is how long one of them keeps the next one waiting.
+	// startPatience is the longest time for which a starting observer keeps the next observer
+	// waiting.
 	startPatience = 2 * time.Second
-	// restPerRead is the pause before each, in multiples of the time that a read takes.
+	// restPerRead sets the pause before each observer starts, as a multiple of the duration of a
+	// read.
 	restPerRead = 4
 )
 
-// observerQueue is the observers that this node has let start, and that are not registered yet.
+// observerQueue tracks the observers that this node has allowed to start, and that are not
+// registered yet.
 type observerQueue struct {
 	turn chan struct{} // a mutex that is granted in order; contains a token while locked
 
@@ -44,7 +48,8 @@ func (n *Node) awaitTurnToStart(ctx context.Context, replica *consensus.Replica,
 		return context.Cause(ctx)
 	}
 
-	// A read takes the way of a renewal. The longer that is, the less can be added.
+	// A read takes the same path as a session renewal. The longer it takes, the less extra load the
+	// cluster can accept.
 	began := time.Now()
 	if err := replica.Barrier(ctx); err != nil {
 		return err

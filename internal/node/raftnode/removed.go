@@ -13,7 +13,7 @@ import (
 // A node learns of its removal when a member refuses its Raft connection. But Raft dials only the
 // members in the node's own state, and all of those may have been replaced.
 
-// maxWitnesses bounds the nodes of gossip that one check probes, and the members that it asks.
+// maxWitnesses limits how many nodes from gossip one check probes, and how many members it asks.
 const maxWitnesses = 3
 
 // removal is a member's statement that the cluster has removed a Raft ID.
@@ -22,8 +22,9 @@ type removal struct {
 	witness string
 }
 
-// RemovalWitness returns a member that the node's state does not know, and that refuses the node as
-// removed, "" if there is none. It does not block.
+// RemovalWitness returns the name of a member that is unknown to this node's state, and that has
+// refused this node because it was removed. It returns "" if there is no such member. It does not
+// block.
 func (n *Node) RemovalWitness() string {
 	if r := n.removal.Load(); r != nil && r.raftID == n.bootstrap.Identity().RaftID {
 		return r.witness

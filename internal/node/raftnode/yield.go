@@ -7,8 +7,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus"
 )
 
-// followStrangers acts on members of other clusters that dial a node which has formed its cluster
-// alone, until the node is closed.
+// followStrangers handles dials from members of other clusters, if this node has formed its cluster
+// alone. It runs until the node is closed.
 func (n *Node) followStrangers() {
 	for {
 		select {

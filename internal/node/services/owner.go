@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// A watch is stale if a linearizable read takes longer than staleAfter. It makes one after each
-	// confirmInterval. The values are those of the HTTP API.
+	// A watch is stale if a linearizable read takes longer than staleAfter. The watch makes such a
+	// read once per confirmInterval. The HTTP API uses the same values.
 	confirmInterval = 2 * time.Second
 	staleAfter      = 5 * time.Second
 	// confirmRetry is the pause after a read has failed at once.
@@ -31,7 +31,7 @@ const (
 
 // Owner owns the registrations of a node. It is safe for concurrent use.
 type Owner struct {
-	// Registry is the node's.
+	// Registry is the node's service registry.
 	Registry *service.Registry
 
 	queues      *queue.Manager
@@ -45,8 +45,8 @@ type Owner struct {
 	running map[chan struct{}]bool // each channel is closed when its registration has ended
 }
 
-// NewOwner returns the owner for the node with these queues, whose Close waits for its goroutines.
-// addProblems adds a source to the node's status.
+// NewOwner returns the Owner for a node. The Close method of queues waits for the Owner's
+// goroutines. addProblems adds a source of problems to the node's status.
 func NewOwner(queues *queue.Manager, log *slog.Logger, addProblems func(func() []string) (remove func())) *Owner {
 	o := &Owner{
 		queues:      queues,
@@ -148,8 +148,8 @@ func (o *Owner) watch(ctx context.Context, name string) iter.Seq2[service.View, 
 	}
 }
 
-// confirmAll keeps the latest change of the node's staleness in a channel of capacity 1, until ctx
-// ends.
+// confirmAll checks repeatedly whether the node's state is stale, until ctx ends. It keeps the
+// latest change of the result in staleness, a channel of capacity 1.
 func (o *Owner) confirmAll(ctx context.Context, staleness chan bool) {
 	for stale := false; ctx.Err() == nil; {
 		if !stale && !wakeup.Sleep(ctx, confirmInterval) {

@@ -14,7 +14,7 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// anyMember returns a call to another member that answers now.
+// anyMember returns the link.Call for another member that currently answers.
 func (n Node) anyMember(ctx context.Context) (link.Call, error) {
 	return callOf(n.Link.AnyMember(ctx, n.contacts()))
 }
@@ -27,7 +27,7 @@ func (n Node) anyNewcomer(ctx context.Context) (link.Call, error) {
 	}))
 }
 
-// contacts returns the addresses to join, and those of some peers.
+// contacts returns the addresses from Config.Join, and the addresses of some peers.
 func (n Node) contacts() []string {
 	addrs, others := slices.Clone(n.JoinAddrs), n.others()
 	for _, i := range rand.Perm(len(others))[:min(len(others), maxAddresses)] {
@@ -66,11 +66,12 @@ func (n Node) request(ctx context.Context, call link.Call, request peerlist.Join
 	}
 	defer conn.Close()
 
-	if request.IfListed && id.ClusterID != n.Cluster.ClusterID() { // its list may have the same names
+	// Another cluster's list may have the same names.
+	if request.IfListed && id.ClusterID != n.Cluster.ClusterID() {
 		return reply, fmt.Errorf("%s at %s is not a member of this cluster", id.Name, call.Addr)
 	}
 
-	question, _ := json.Marshal(request) // numbers and text
+	question, _ := json.Marshal(request) // cannot fail: only numbers and text
 	answer, err := link.Exchange(ctx, conn, question)
 	if err != nil {
 		return reply, &link.PeerError{Name: call.Name, Addr: call.Addr, Err: err}

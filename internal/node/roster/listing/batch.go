@@ -19,8 +19,8 @@ import (
 // node a write to its disk.
 const batchPause = 250 * time.Millisecond
 
-// batcher collects the requests to join that arrive while this member writes the list, so that
-// one write adds them all. The caller that finds no write in progress makes the next one.
+// batcher collects the requests to join that arrive while this member writes the list, so that one
+// write adds them all. A caller that finds no write in progress performs the next write.
 type batcher struct {
 	node    Node
 	running context.Context // ends with the node
@@ -40,7 +40,8 @@ type pendingJoin struct {
 	reply peerlist.JoinReply
 }
 
-// apply carries out a decision. It blocks for the write in progress, and for its own.
+// apply carries out a decision. It blocks for the write in progress, and then for the write that
+// contains the decision.
 func (b *batcher) apply(d placement.Decision) peerlist.JoinReply {
 	p := &pendingJoin{Decision: d, turn: make(chan bool, 1)}
 

@@ -20,8 +20,8 @@ import (
 // JoinTimeout is how long a member works on a request, at most.
 const JoinTimeout = 10 * time.Second
 
-// aliveTimeout is how long a node that gossip sees alive has to answer a probe, and goneTimeout how
-// long any other has. A starting member waits two seconds for the result.
+// aliveTimeout is how long a node that gossip sees alive has to answer a probe, and goneTimeout is
+// the limit for any other node. A member that is starting waits only two seconds for the result.
 const (
 	aliveTimeout = 1500 * time.Millisecond
 	goneTimeout  = 300 * time.Millisecond
@@ -44,7 +44,7 @@ type Node struct {
 	JoinAddrs []string
 	// Peers returns the current peers list.
 	Peers func() *peers.Peers
-	// Recorded: see placement.Facts.
+	// Recorded has the same meaning as placement.Facts.Recorded.
 	Recorded bool
 	// Alive reports whether gossip sees the node with this name alive.
 	Alive func(name string) bool
@@ -60,7 +60,7 @@ func (n Node) others() []*peers.Peer {
 	return slices.DeleteFunc(slices.Clone(n.Peers().Peers), func(p *peers.Peer) bool { return p.Name == n.Name })
 }
 
-// runs answers a probe. A node that is leaving does not count.
+// runs reports whether the probed node answers. A node that is leaving does not count.
 func (n Node) runs(ctx context.Context, p placement.Probe) bool {
 	timeout := goneTimeout
 	if n.Alive(p.Name) {

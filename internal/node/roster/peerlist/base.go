@@ -16,16 +16,17 @@ import (
 // BaseFile is the name of the file in the state directory that contains a Base.
 const BaseFile = statedir.PeersBaseFile
 
-// Base is what a node remembers of the lists for its next start. No decision of the cluster depends on it.
+// Base contains the peers lists that a node stores for its next start. No decision of the cluster
+// depends on it.
 type Base struct {
-	// Read is its own list, and Agreed the last list of the cluster that had this node.
+	// Read is the node's own list. Agreed is the cluster's last list that contained this node.
 	Read   *peers.Peers `json:"read"`
 	Agreed *peers.Peers `json:"agreed,omitempty"`
 	// Discovered means that Read comes from package discovery, and that no cluster has confirmed it.
 	Discovered bool `json:"discovered,omitempty"`
 }
 
-// LoadBase returns the base in a state directory, the zero one if there is none.
+// LoadBase returns the Base in a state directory, or the zero value if there is none.
 func LoadBase(fs disk.FS, dir string) (Base, error) {
 	var base Base
 	f, err := fs.Open(filepath.Join(dir, BaseFile))

@@ -17,17 +17,17 @@ import (
 const (
 	// minCountPause is the least time between two counts. While lists differ, the pause grows to refetchPause.
 	minCountPause = 100 * time.Millisecond
-	// removalPause is the longest pause while a removal runs to its end.
+	// removalPause is the longest pause between counts while a removal is waiting to become due.
 	removalPause = 2 * time.Second
 	// readTimeout and writeTimeout bound a linearizable read, and the commit of a count with its list.
 	readTimeout  = 5 * time.Second
 	writeTimeout = 30 * time.Second
-	// reportedFailures is the number of failed counts in a row that is a finding.
+	// reportedFailures is how many counts must fail in a row before the node reports a problem.
 	reportedFailures = 3
 )
 
-// takePart counts while this node leads. Otherwise it asks the leader to count when this node has
-// news. It blocks until ctx ends.
+// takePart counts the voters' lists while this node leads. Otherwise it asks the leader to count
+// when this node's report changes. It blocks until ctx ends.
 func (r *Reconciler) takePart(ctx context.Context) {
 	changed, cancel := r.cluster.WatchPeers()
 	defer cancel()
@@ -73,8 +73,9 @@ func (r *Reconciler) askToCount(ctx context.Context, leader string) bool {
 	return reached
 }
 
-// confirmClaim ends this node's claim once the cluster's list has it, so that it undoes no later
-// command. It returns false if it cannot tell.
+// confirmClaim withdraws this node's claim (Report.Claim) once the cluster's list contains the
+// claimed entry. Otherwise the claim could undo a later command. It returns false if it cannot read
+// the current list.
 func (r *Reconciler) confirmClaim(ctx context.Context) bool {
 	claim := r.report(0).Claim
 	isListed := func() bool {
@@ -103,10 +104,11 @@ func (r *Reconciler) barrier(ctx context.Context) error {
 	return r.cluster.Barrier(ctx)
 }
 
-// counter is what a leader remembers between two counts. A new leader begins the waits anew.
+// counter is what a leader remembers between two counts. A new leader restarts all waiting times.
 type counter struct {
 	*Reconciler
-	// last replaces a stored count that was deleted, or that a list which had never changed did not need.
+	// last is the count to use if no count is stored: the key was deleted, or it was never written
+	// because the list has never changed.
 	last      state.ListCount
 	hadKey    bool // the count has been stored
 	omissions map[string]omission
@@ -115,7 +117,7 @@ type counter struct {
 	failures  int      // in a row
 }
 
-// lead counts after each change, and from time to time while a result is open. It blocks until this
+// lead counts after each change, and periodically while a result is pending. It blocks until this
 // node no longer leads, or ctx ends.
 func (c *counter) lead(ctx context.Context, changed <-chan uint64) {
 	stored, cancel := c.cluster.Subscribe(state.ListPrefix)
@@ -154,7 +156,7 @@ func (c *counter) lead(ctx context.Context, changed <-chan uint64) {
 	}
 }
 
-// noteResult makes a failure that repeats a finding.
+// noteResult records the result of a count, and reports a problem after repeated failures.
 func (c *counter) noteResult(err error) {
 	if c.failures++; err == nil {
 		c.failures = 0
@@ -170,8 +172,8 @@ func (c *counter) noteResult(err error) {
 	c.failure = err
 }
 
-// round counts once, and carries out the decision. It returns the longest pause until the next round,
-// or 0 if only a change calls for one.
+// round counts once, and carries out the decision. It returns the longest pause until the next
+// round, or 0 if no round is needed until something changes.
 func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	if err := c.barrier(ctx); err != nil { // a new leader may not have applied the last count
 		return 0, err
@@ -183,8 +185,9 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 		return minCountPause, c.write(ctx, func(ctx context.Context) error { return c.cluster.ProposePeers(ctx, first, 0) })
 	}
 
-	// The first list of a cluster stands for its count, so most clusters never need the key. An inherited
-	// one gets the key while it is known as such, with its first count or with the voters that it awaits.
+	// A new cluster's first list also serves as its first count, so most clusters never store the
+	// count's key. An inherited list (Replicated.Inherited) is different: the key is stored while
+	// that flag is still set, with the first count or with the voters that the count waits for.
 	c.hadKey = c.hadKey || s.Count.Revision != 0
 	implied := !c.hadKey && !s.Inherited && s.Revision == 1
 	if implied {
@@ -198,7 +201,7 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	d := decide(f)
 	c.omissions = d.omissions
 
-	// The work moves first, which takes a while. So the next round decides again.
+	// Drain the nodes before removing them. That takes a while, so the next round decides again.
 	removed := Removed(s.Agreed, d.list)
 	undrained := slices.DeleteFunc(slices.Clone(removed), func(p *peers.Peer) bool {
 		return !f.runs(p.Name) || slices.Contains(c.drained, p.Name)
@@ -210,7 +213,8 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 
 	have := s.Count.ListCount
 	hasSeat := func(voter string) bool { return !f.reports[voter].None }
-	if implied || have.Counted == nil && !slices.ContainsFunc(s.Voters, hasSeat) { // nor does one without lists
+	// A cluster whose voters have no lists does not need the key either.
+	if implied || have.Counted == nil && !slices.ContainsFunc(s.Voters, hasSeat) {
 		have = c.last
 	}
 	if !Same(d.list, s.Agreed) || !sameCount(d.count, have) || !d.pending.Equal(s.Pending) || s.Count.Provisional {

@@ -21,19 +21,20 @@ const (
 	hashLen = 12
 )
 
-// entry is the unit that is counted: a peer, or one key of the metadata. The zero value is an entry
-// that a list lacks.
+// entry is the unit that is counted: a peer, or one key of the metadata. The zero value means that
+// a list does not have the entry.
 type entry struct {
 	peer  *peers.Peer // nil for metadata
 	key   string
 	value any
 
-	// hash identifies the content. For a peer, the hash of its place comes first. The cluster stores
-	// hashes, so a release must not compute them differently.
+	// hash identifies the content. For a peer, it begins with a hash of the PID, address, ports and
+	// zone (see placeOf). The cluster stores hashes, so a release must not compute them
+	// differently.
 	hash string
 }
 
-// entries are by name. They share their peers with the list that they come from.
+// entries maps names to entries. The entries share their peers with the list that they come from.
 type entries map[string]entry
 
 // entriesOf returns the entries of a list, which may be nil.
@@ -117,17 +118,19 @@ func sameEndpoint(p, q *peers.Peer) bool {
 	return p != nil && q != nil && p.Port == q.Port && renames(p, q)
 }
 
-// renames reports whether two entries, which may have different names, are those of one node.
+// renames reports whether two entries, which may have different names, describe the same node.
 func renames(p, q *peers.Peer) bool {
 	return p.PID == q.PID && p.ControlEndpoint() == q.ControlEndpoint()
 }
 
-// collide reports whether one list cannot have both of two peers with different names.
+// collide reports whether two peers with different names conflict, so that one list cannot contain
+// both.
 func collide(p, q *peers.Peer) bool {
 	return p.PID == q.PID || Occupant(&peers.Peers{Peers: []*peers.Peer{p}}, q) != nil
 }
 
-// differingPeers returns the peers that only one of two lists has, or that are not in the same place, sorted.
+// differingPeers returns the sorted names of the peers that only one of two lists has, or that
+// differ in PID, address, ports or zone.
 func differingPeers(a, b *peers.Peers) (names []string) {
 	inA, inB := ByName(a), ByName(b)
 	for name, p := range inA {
@@ -144,7 +147,8 @@ func differingPeers(a, b *peers.Peers) (names []string) {
 	return names
 }
 
-// Removed returns the peers of before that after neither has nor renames.
+// Removed returns the peers that are in before but not in after. A renamed peer does not count as
+// removed.
 func Removed(before, after *peers.Peers) []*peers.Peer {
 	diff := before.Diff(after)
 	return slices.DeleteFunc(diff.Removed, func(p *peers.Peer) bool {

@@ -1,5 +1,5 @@
-// Package peerlist holds the current peers list, and finds the source that it comes from: a peers file, a
-// server, or nothing.
+// Package peerlist holds the current peers list, and finds the source that it comes from: a peers
+// file or a server, if there is a source.
 package peerlist
 
 import (

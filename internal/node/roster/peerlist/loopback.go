@@ -8,9 +8,10 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// CheckLoopback returns an error if the request would list the node called name on loopback, although
-// a member runs on another machine. The node has connected from the address from to the address to
-// of the member via. An entry that is on loopback already may stay there.
+// CheckLoopback returns an error if the request would list the named node at a loopback address,
+// although some member runs on another machine. via is the member that received the request. from
+// and to are the source and destination addresses of the connection. An entry that already has a
+// loopback address may keep it.
 func (r JoinRequest) CheckLoopback(list *peers.Peers, via *peers.Peer, name string, from, to netip.Addr) error {
 	if !(&peers.Peer{Domain: r.Advertise}).IsLoopback() || via.IsLoopback() {
 		return nil

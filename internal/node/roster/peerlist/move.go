@@ -6,7 +6,8 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Occupant returns the entry of another name that has one of p's ports on p's host, nil if there is none.
+// Occupant returns the entry of another peer that uses one of p's ports on p's host, or nil if
+// there is none.
 func Occupant(list *peers.Peers, p *peers.Peer) *peers.Peer {
 	ports := []uint16{p.Port, p.Control()}
 	for _, other := range list.Peers {
@@ -18,8 +19,8 @@ func Occupant(list *peers.Peers, p *peers.Peer) *peers.Peer {
 	return nil
 }
 
-// Replace returns a new list with these entries in place of those with their names. Only the result
-// must be valid, so entries can swap their addresses.
+// Replace returns a new list in which the given entries replace the entries with the same names.
+// Only the result must be valid, so entries can swap their addresses.
 func Replace(list *peers.Peers, entries []*peers.Peer) (*peers.Peers, error) {
 	next := shallowCopy(list)
 	for _, p := range entries {

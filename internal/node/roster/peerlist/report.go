@@ -9,10 +9,12 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Question is sent to a node about its own list. The zero value only shows whether the node runs.
-// Release 0.12.0 sends that, and answers each question with what decodes as a zero Report.
+// Question asks a node about its own list. The zero value only checks whether the node is running.
+// During a rolling upgrade, nodes of release 0.12.0 send the zero value, and their answer to any
+// question decodes as a zero Report.
 type Question struct {
-	// Revision is that of the leader's list. If it is not 0, the answer is the node's report.
+	// Revision is the revision of the leader's list. If it is not 0, the node answers with its
+	// report.
 	Revision uint64 `json:"revision,omitempty"`
 	// Differs means that some list differs from the cluster's, so servers should be asked again soon.
 	Differs bool `json:"lists_differ,omitempty"`
@@ -20,19 +22,21 @@ type Question struct {
 	Recount bool `json:"recount,omitempty"`
 }
 
-// Report is what a node says about its own list. The zero value is silence: the node has a seat in
-// the count, and agrees with nothing.
+// Report is what a node says about its own list. The zero value means silence: the node counts
+// towards the size of a majority, but does not agree with any entry.
 type Report struct {
-	// List is its present list, nil if that is not usable.
+	// List is the node's current list, or nil if that list is not usable.
 	List *peers.Peers `json:"list,omitempty"`
-	// None means that it has no list by design, and no seat.
+	// None means that the node has no list by design. It does not count towards the size of a
+	// majority.
 	None bool `json:"none,omitempty"`
-	// Behind means that it has yet to write the cluster's last change to its file. A count of that
-	// file would undo the change.
+	// Behind means that the node has not yet written the cluster's last change to its file.
+	// Counting that file would undo the change.
 	Behind bool `json:"behind,omitempty"`
-	// Claim is the entry that it has started with, until the cluster's list has had that.
+	// Claim is the entry that the node started with. It is nil once the cluster's list has
+	// contained that entry.
 	Claim *peers.Peer `json:"claim,omitempty"`
-	// New means that it has never been in the cluster's list.
+	// New means that the node has never been in the cluster's list.
 	New bool `json:"new,omitempty"`
 }
 
@@ -66,10 +70,12 @@ func (r *Reconciler) report(revision uint64) Report {
 	return report
 }
 
-// usable returns this node's own list if that counts, and an error if it is another cluster's. mu is held.
+// usable returns this node's own list if the list may be counted. It returns an error if the list
+// belongs to another cluster. mu is held.
 func (r *Reconciler) usable() (*peers.Peers, error) {
 	if server := r.source.Syncer; server != nil {
-		if s := server.State(); s.Failures > 0 || s.LastSuccess.IsZero() { // the copy on disk is no answer
+		// A cached copy does not count as the server's answer.
+		if s := server.State(); s.Failures > 0 || s.LastSuccess.IsZero() {
 			return nil, nil
 		}
 	} else if r.listless || r.own == r.standIn {
@@ -92,7 +98,8 @@ func (r *Reconciler) checkOwn() {
 		return
 	}
 
-	// An outdated list may have few members. That does no harm while it adds no names.
+	// An outdated list may contain few of the current members. That does no harm unless it also
+	// adds new names.
 	if err := r.own.CheckOverlap(r.cluster.MemberPeers()); err != nil && len(r.agreed.Diff(r.own).Added) > 0 {
 		r.foreign = fmt.Errorf("%w; if the list is right, add the new peers before you remove the others", err)
 	}
@@ -104,13 +111,13 @@ type Waiting struct {
 	Differing []string
 	// Leaving are the peers whose removal waits.
 	Leaving []state.Leaver
-	// Conflicts say what does not apply until an operator acts.
+	// Conflicts describe the entries that cannot be applied until an operator acts.
 	Conflicts []string
 	// Awaited are the voters whose silence holds up the first count.
 	Awaited []string
 }
 
-// Waiting returns what does not apply yet. It does not block.
+// Waiting returns the changes that have not taken effect yet. It does not block.
 func (r *Reconciler) Waiting() Waiting {
 	pending := r.cluster.ListPending()
 	w := Waiting{Leaving: pending.Leaving, Conflicts: pending.Conflicts, Awaited: pending.Awaited}

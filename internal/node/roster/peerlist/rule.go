@@ -12,16 +12,19 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Every machine has a list of its own, and any of them may be old or wrong. So no list is an order:
-// the voters' lists are counted, entry by entry, and the cluster follows when the result changes (S18).
-// Commands and joins edit the cluster's list directly, and so last until the result changes again.
+// Every machine has its own list, and any of these lists may be outdated or wrong. So no single
+// list is authoritative. The leader compares the voters' lists entry by entry, and finds the
+// version of each entry that a majority has. The result is called the count. The cluster's list
+// changes when the count changes (S18). Commands and joins edit the cluster's list directly, so
+// their edits last until the count changes again.
 
 const (
-	// A member that most lists omit leaves after it has run for runningWait, or been stopped for
-	// stoppedWait. The second covers a reboot under a tool that lists only ready nodes.
+	// A member that most lists omit is removed after runningWait if it is running, and after
+	// stoppedWait if it is not. stoppedWait allows for a reboot when the lists come from a tool
+	// that lists only ready nodes.
 	runningWait = 90 * time.Second
 	stoppedWait = 10 * time.Minute
-	// floor is the number of other nodes that must run and stay before lists remove a member.
+	// floor is how many other running nodes must remain before the count may remove a member.
 	floor = 3
 )
 
@@ -30,15 +33,17 @@ type facts struct {
 	agreed     *peers.Peers
 	last       state.ListCount
 	voters     []string
-	nonmembers []string // the listed peers that are no members, and so have nothing to lose
-	// reports has the nodes that run. Those that were not asked, or have not answered, have a zero report.
+	nonmembers []string // the listed peers that are not members, and so have no state to lose
+	// reports has an entry for each running node. A node that was not asked, or has not answered,
+	// has a zero report.
 	reports map[string]Report
-	// omissions are those of the previous decision.
+	// omissions are the omissions from the previous decision.
 	omissions map[string]omission
 	now       time.Time
 }
 
-// omission says since when most lists have omitted a peer, without a hold, or a start or stop of its node.
+// omission records since when most lists have omitted a peer. The time restarts while the removal
+// is on hold (state.Hold), and when the peer's node starts or stops.
 type omission struct {
 	since time.Time
 	runs  bool
@@ -96,13 +101,15 @@ func (f facts) runs(name string) bool {
 	return ok
 }
 
-// isSilent reports whether a node has a seat in the count, and agrees with nothing.
+// isSilent reports whether a node should have a list, but has not reported one that can be counted.
+// Such a node counts towards the size of a majority, but does not agree with any entry.
 func (f facts) isSilent(name string) bool {
 	r := f.reports[name]
 	return !r.None && (r.List == nil || r.Behind)
 }
 
-// objects reports whether a listed node runs, and its own list disagrees with this entry for it, or may.
+// objects reports whether a listed node vetoes e as its entry. It does so if it is running, and its
+// own list is unknown or gives it another PID, address, port or zone.
 func (r *ruling) objects(name string, e entry) bool {
 	report := r.reports[name]
 	switch {
@@ -116,13 +123,16 @@ func (r *ruling) objects(name string, e entry) bool {
 	return err == nil && peerEntry(own).place() != e.place()
 }
 
-// isBacked reports whether a voter's list has a peer in this place.
+// isBacked reports whether any voter's list has the peer with this PID, address, ports and zone
+// (see placeOf).
 func (r *ruling) isBacked(name, place string) bool {
 	return slices.ContainsFunc(r.voters, func(voter string) bool { return r.lists[voter][name].place() == place })
 }
 
-// reviewClaims keeps the claims that the list still has, and that the count has not confirmed. A claim
-// that no voter backs any more stands for the last count of its entry, so the majority then changes it.
+// reviewClaims keeps the claims (Report.Claim) that are still in the cluster's list, and that the
+// count has not confirmed. If no voter's list has a claimed entry any more, the claim becomes the
+// last count of that entry. The majority's version then differs from the last count, and so
+// replaces the entry.
 func (r *ruling) reviewClaims() {
 	undecided := r.count.Counted == nil || slices.ContainsFunc(r.voters, r.isSilent)
 	for name, hash := range r.last.Claimed {
@@ -136,7 +146,8 @@ func (r *ruling) reviewClaims() {
 	}
 }
 
-// majority returns the entries on which most seats agree, with the zero entry for those that they omit.
+// majority returns the entries on which a majority of the voters agree. Voters with Report.None do
+// not count. If a majority omits a name, its entry is zero.
 func (r *ruling) majority() entries {
 	seats, names := 0, r.listed.hashes()
 	maps.Copy(names, r.count.Counted)
@@ -163,7 +174,8 @@ func (r *ruling) majority() entries {
 				result[name] = e
 				break
 			}
-			// Lists may differ in descriptions, such as a time stamp, and still agree on a new place.
+			// Lists may differ in descriptions, such as a time stamp, and still agree on a new PID,
+			// address, port or zone.
 			if 2*placed[e.place()] > seats && e.place() != placeOf(r.count.Counted[name]) {
 				result[name] = e
 			}
@@ -177,9 +189,10 @@ func (r *ruling) majority() entries {
 func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 	changes = make(entries)
 
-	// A voter on its way out may be the only one whose list has not followed a command yet.
+	// A voter that is being removed may be the only voter whose list does not reflect a command
+	// yet.
 	settled := !slices.ContainsFunc(r.voters, func(voter string) bool { return r.listed[voter].peer == nil })
-	if r.count.Counted == nil { // the first count changes nothing, so it must not be a partial one
+	if r.count.Counted == nil { // the first count only sets the baseline, so it must include all voters
 		r.pending.Awaited = r.awaited()
 		if settled && len(r.pending.Awaited) == 0 && len(r.lists) > 0 {
 			r.count.Counted = entries{}.with(majority).hashes()
@@ -196,7 +209,8 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 		moves := e.place() != listed.place()
 		switch {
 		case e.hash == counted:
-		case e.hash == listed.hash, moves && e.place() == placeOf(counted): // a new description undoes no command
+		case e.hash == listed.hash, moves && e.place() == placeOf(counted):
+			// A changed description must not undo a command.
 			if settled {
 				r.record(name, e)
 			}
@@ -280,7 +294,8 @@ func (r *ruling) apply(changes entries, due, omitted []string) {
 	for _, name := range due {
 		removals[name] = entry{}
 	}
-	if r.try(merged(removals, changes), omitted) == nil { // together first, because entries may exchange their places
+	// Try all changes together first, because entries may swap their addresses or PIDs.
+	if r.try(merged(removals, changes), omitted) == nil {
 		return
 	}
 
@@ -305,7 +320,7 @@ func (r *ruling) apply(changes entries, due, omitted []string) {
 	}
 }
 
-// maxConflicts bounds the work and the text that a list causes whose entries do not fit.
+// maxConflicts limits the work and the error text that a list with many conflicting entries causes.
 const maxConflicts = 10
 
 func merged(a, b entries) entries {
@@ -314,8 +329,9 @@ func merged(a, b entries) entries {
 	return all
 }
 
-// try makes and records these changes if the result is valid. An entry takes the PID or the address of
-// an omitted peer at once if that node has stopped, or if it is that node with a new name.
+// try applies and records the changes if the resulting list is valid. An entry may take the PID or
+// the address of an omitted peer at once if that peer's node has stopped, or if the entry just
+// renames that peer.
 func (r *ruling) try(changes entries, omitted []string) error {
 	if len(changes) == 0 {
 		return nil
@@ -342,8 +358,8 @@ func (r *ruling) try(changes entries, omitted []string) error {
 	return nil
 }
 
-// applyClaims lists each starting node where it runs, if one voter's list has it there. A node that
-// was removed does not return in this way.
+// applyClaims lists each starting node at the address where it runs, if at least one voter's list
+// has that entry. A node that was removed cannot return in this way.
 func (r *ruling) applyClaims() {
 	for _, name := range slices.Sorted(maps.Keys(r.reports)) {
 		report := r.reports[name]

@@ -8,8 +8,9 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// followPause is the time between two looks at the lists while time alone can change the current one,
-// and after a write. The watcher of the file sees no change if an edit restores the former content at once.
+// followPause is the interval between checks of the lists while the current list can change without
+// a notification. It also applies after a write, because the file watcher misses an edit that
+// immediately restores the former content.
 const followPause = time.Second
 
 // Run follows the agreed list, and takes part in the count, until ctx ends. While the cluster has a
@@ -18,7 +19,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 	changed, cancel := r.cluster.WatchPeers()
 	defer cancel()
 
-	// These wait for other nodes and for the server, and following must not.
+	// These goroutines wait for other nodes and for the server, which must not delay follow.
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { r.takePart(ctx) })
@@ -41,7 +42,8 @@ func (r *Reconciler) Run(ctx context.Context) {
 	}
 }
 
-// follow applies and stores the current list. It reports whether only a change calls for that again.
+// follow applies and stores the current list. It returns true if it need not be called again until
+// something changes.
 func (r *Reconciler) follow(ctx context.Context) (done bool) {
 	r.readFile()
 
@@ -63,7 +65,8 @@ func (r *Reconciler) follow(ctx context.Context) (done bool) {
 		server.SetAllowShrink(true) // from now on decide protects the members
 	}
 
-	// A list without this node is not stored: it may have to start again before it has handed over its vote.
+	// A list without this node is not stored, because the node may have to restart before it has
+	// handed over its vote.
 	done = done && current == agreed
 	if self, err := agreed.Get(r.self.Name); err == nil {
 		wrote := !HasVacated(self) && r.writeBack(ctx, agreed)

@@ -14,8 +14,9 @@ const (
 	newcomerPause = time.Second
 )
 
-// NoteUnlisted says that an unlisted node asks to be admitted, and whether it has just begun to. It
-// probably has a newer list than this node. NoteUnlisted does not block.
+// NoteUnlisted records that an unlisted node asks to be admitted. begins is true if the node has
+// only just started asking. That node probably has a newer list than this node. NoteUnlisted does
+// not block.
 func (r *Reconciler) NoteUnlisted(begins bool) {
 	if begins {
 		wakeup.Signal(r.fetchNow)

@@ -16,15 +16,16 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// refusedPause is the time between two looks at a peers file that the node must not read.
+// refusedPause is the interval between checks of a peers file that CheckFile has rejected.
 const refusedPause = 2 * time.Second
 
 // Source is where the list comes from. The zero value never changes.
 type Source struct {
-	// Path is that of the peers file, "" without one. With a server, the file may be missing or
-	// another cluster's.
+	// Path is the path of the peers file, or "" if there is none. With a server, the file may be
+	// missing, or belong to another cluster.
 	Path string
-	// Syncer asks the server, and Copy is the preferred file for its list. Both are zero without one.
+	// Syncer fetches the list from the server, and Copy is the preferred file for caching that
+	// list. Both are zero if there is no server.
 	Syncer *peers.Syncer
 	Copy   string
 
@@ -56,8 +57,8 @@ func loadFile(path string) (*peers.Peers, error) {
 	return list, list.Validate()
 }
 
-// Follow calls apply with each new list, and records in l why one was not applied. It returns when
-// running ends, and at once if the source does not change.
+// Follow calls apply with each new list, and records in l why a list was not applied. It returns
+// when running ends, and at once if the source does not change.
 func (s Source) Follow(running context.Context, l *List, log *slog.Logger, apply func(*peers.Peers) error) {
 	changes := watchFile(running, s.Path)
 	switch {
@@ -86,7 +87,7 @@ func (s Source) Follow(running context.Context, l *List, log *slog.Logger, apply
 }
 
 // watchFile is like peers.Watch, but yields an error instead of content that CheckFile rejects. It
-// then leaves the file alone until that is corrected, which need not change the content.
+// then stops reading the file until CheckFile accepts it, even if the content is unchanged.
 func watchFile(ctx context.Context, path string) iter.Seq2[peers.Change, error] {
 	refusal := func() error {
 		if _, err := os.Stat(path); err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Vacate returns a copy of the entry p that has given up its address. Every entry needs one, so it gets
-// a placeholder that the list does not have yet.
+// Vacate returns a copy of p without its address. Every entry needs an address, so the copy gets a
+// placeholder that the list does not use yet.
 func Vacate(list *peers.Peers, p *peers.Peer) *peers.Peer {
 	former, _ := netip.ParseAddr(p.Host()) // a host name counts as IPv4
 	ip := placeholder.First(former)

@@ -14,17 +14,19 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// WriteBack makes this node's file follow the agreed list. path is "" for a node without a list of its own,
-// which only remembers the agreed one for its next start. It must be called before the first Edit.
+// WriteBack makes the node write changes of the agreed list to its peers file. If the node has no
+// list of its own, path is "", and the node only stores the agreed list for its next start.
+// WriteBack must be called before the first Edit.
 func (r *Reconciler) WriteBack(path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.file, r.listless = path, path == ""
 }
 
-// Adopt takes the agreed list as that of a node that has none of its own, and creates the file. It blocks for the disk.
+// Adopt makes the agreed list the own list of a node that has none, and creates the peers file. It
+// blocks on the disk.
 func (r *Reconciler) Adopt(list *peers.Peers) error {
-	r.save(Base{Read: list, Agreed: r.LastAgreed()}) // that has the addresses of the members in this node's state
+	r.save(Base{Read: list, Agreed: r.LastAgreed()}) // LastAgreed has the addresses of the known members
 	if r.file != "" {
 		if err := list.Dump(r.file); err != nil {
 			return fmt.Errorf("kith: %w", err)
@@ -43,7 +45,7 @@ func (r *Reconciler) readFile() {
 	}
 }
 
-// setOwn takes content of the file that this node also writes.
+// setOwn records new content of the peers file, which this node also writes.
 func (r *Reconciler) setOwn(list *peers.Peers) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,8 +57,8 @@ func (r *Reconciler) setOwn(list *peers.Peers) {
 	}
 }
 
-// writeBack makes the own list follow the agreed one, and reports whether it has written the file. After
-// a failure, the next change of either list tries again.
+// writeBack updates this node's own list from the agreed list, and reports whether it has written
+// the file. After a failure, it tries again at the next change of either list.
 func (r *Reconciler) writeBack(ctx context.Context, agreed *peers.Peers) bool {
 	r.mu.Lock()
 	if r.listless {
@@ -81,8 +83,8 @@ func (r *Reconciler) writeBack(ctx context.Context, agreed *peers.Peers) bool {
 	return true
 }
 
-// updateFile writes the entries that the cluster has changed. The others may be edits that wait for
-// further voters.
+// updateFile writes only the entries that the cluster has changed. The file's other entries may
+// contain edits that have not reached a majority of the voters yet.
 func (r *Reconciler) updateFile(agreed *peers.Peers) error {
 	next := agreed
 	file, err := loadFile(r.file)

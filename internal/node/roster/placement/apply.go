@@ -40,12 +40,12 @@ func (d Decision) Apply(list *peers.Peers) (*peers.Peers, peerlist.JoinReply) {
 
 // displaced returns the new entries of the other nodes that move in the same edit.
 func (d Decision) displaced(list *peers.Peers, occupant *peers.Peer) (entries []*peers.Peer) {
-	if d.Verdict == Vacate && occupant.Name == d.occupant.Name { // another one has not been probed
+	if d.Verdict == Vacate && occupant.Name == d.occupant.Name { // a different occupant has not been probed
 		return []*peers.Peer{peerlist.Vacate(list, occupant)}
 	}
 
 	for _, partner := range d.partners {
-		if own, wanted := partner.entries(list); own != nil { // a removal stands
+		if own, wanted := partner.entries(list); own != nil { // a partner that was removed stays removed
 			entries = append(entries, wanted)
 		}
 	}

@@ -107,7 +107,7 @@ func (d Decision) swapOrWait(f Facts) Decision {
 	return d.with(Swap)
 }
 
-// insists reports whether the node may get the address if its occupant does not run.
+// insists reports whether the node may take over the address if the occupant is not running.
 func (d Decision) insists() bool { return d.own != nil || d.Request.KeepPort }
 
 func (d Decision) with(v Verdict) Decision {

@@ -14,7 +14,8 @@ type Facts struct {
 	List *peers.Peers
 	// Recorded means that List only records addresses: no file, server or program states them.
 	Recorded bool
-	// Members are the names of the voters and learners. The node of another entry may still be starting.
+	// Members are the names of the voters and learners. A listed node that is not among them may
+	// still be starting.
 	Members []string
 	// Waiting is the result of [Waiting.Requests].
 	Waiting []Request
@@ -36,7 +37,7 @@ type Request struct {
 // Probe asks whether the node of an entry runs at the entry's address, as a member of this cluster.
 type Probe struct {
 	Name, Addr string
-	// Except is an incarnation that does not count, 0 if all do.
+	// Except is an incarnation whose answer is ignored, or 0 to accept any incarnation.
 	Except uint64
 }
 
@@ -46,7 +47,8 @@ type Result struct {
 	Runs bool
 }
 
-// runs returns the result of a probe or, if there is none yet, the probe.
+// runs returns the result of a probe. If the probe has not run yet, runs returns that probe as
+// needed.
 func (f Facts) runs(entry *peers.Peer, except uint64) (runs bool, needed *Probe) {
 	probe := Probe{Name: entry.Name, Addr: entry.ControlEndpoint(), Except: except}
 	if i := slices.IndexFunc(f.Probed, func(r Result) bool { return r.Probe == probe }); i >= 0 {
@@ -55,7 +57,7 @@ func (f Facts) runs(entry *peers.Peer, except uint64) (runs bool, needed *Probe)
 	return false, &probe
 }
 
-// entries returns the entry that the node has, and the one that it asks for. Each may be nil.
+// entries returns the node's current entry, and the entry that it asks for. Each may be nil.
 func (r Request) entries(list *peers.Peers) (own, wanted *peers.Peer) {
 	return r.Change(list, r.Via, r.Name, r.From)
 }

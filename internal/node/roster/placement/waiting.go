@@ -8,7 +8,8 @@ import (
 // waitingTime is how long a request is remembered. Its node repeats it every few seconds.
 const waitingTime = 30 * time.Second
 
-// Waiting has each node's latest request for the address of an occupant. The zero value is ready to use.
+// Waiting stores each node's latest request for an occupied address. The zero value is ready to
+// use.
 type Waiting struct {
 	moves []move
 }
@@ -21,7 +22,8 @@ type move struct {
 
 func (m move) expired(now time.Time) bool { return now.Sub(m.asked) > waitingTime }
 
-// Record takes every decision, also one that needs a probe: the other node of a swap may ask meanwhile.
+// Record must be called for every decision, even if the decision still needs a probe: the other
+// node of a swap may send its request during that probe.
 func (w *Waiting) Record(d Decision, now time.Time) {
 	renames := d.own != nil && d.Request.Rename != ""
 	waits := (d.Verdict == Wait || d.Verdict == Swap) && !renames

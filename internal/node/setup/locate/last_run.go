@@ -11,8 +11,9 @@ import (
 // A member must be able to restart while its file or its server fails, or without the addresses that
 // it has joined at. This file finds the list in its state directory before its entry is known.
 
-// lastList returns the last valid list of this member, which has had the peers file at path or the
-// same server. It returns nil if there is none, or if several directories may be its own.
+// lastList returns the last valid list from an earlier run of this member that used the peers file
+// at path, or the same server. It returns nil if there is no such list, or if several directories
+// may belong to this member.
 func (f Facts) lastList(path string) *peers.Peers {
 	fits := func(r Run) bool { return !conflict(f.Cluster, r.Cluster) && !f.isOtherKey(r.Key) }
 	runs := filter(f.Runs, func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() && (f.used(r, path) || f.URL != "") })
@@ -43,9 +44,10 @@ func (f Facts) lastList(path string) *peers.Peers {
 	return found[0]
 }
 
-// formerRun returns the run in the configured directory, else the only one with this key and this
-// node's name, else the only one of an unnamed node with this key. It is zero if there is none.
-// A configured label decides among several.
+// formerRun returns this node's previous run, or the zero value. If the state directory is
+// configured, that is the run in this directory. Otherwise it is the only run with this key and
+// this node's name; a configured label decides among several. Failing that, it is the only run of
+// an unnamed node with this key.
 func (f Facts) formerRun(key clusterkey.Key) Run {
 	if f.Dir != "" {
 		return f.runIn(f.Dir)
@@ -62,7 +64,7 @@ func (f Facts) formerRun(key clusterkey.Key) Run {
 		}
 	}
 
-	// Without a key, nothing says that a directory is of the same cluster.
+	// Without a key, nothing shows that a directory belongs to the same cluster.
 	for _, each := range key.All() {
 		unnamed := filter(f.Runs, func(r Run) bool {
 			return !r.Named && agree(r.Key, fingerprint(each)) && !conflict(r.Cluster, f.Cluster)
@@ -82,8 +84,8 @@ func (f Facts) runIn(dir string) Run {
 	return Run{}
 }
 
-// resumed returns what a node remembers that has joined in its last run, has never had a peers
-// file, and has no address to join now. It returns nil for other nodes.
+// resumed returns the stored list and identity of a node that joined a cluster in its last run, has
+// never had a peers file, and has no address to join now. It returns nil for all other nodes.
 func (f Facts) resumed() *Joined {
 	key := f.memberKey()
 	if f.Joins || f.PeersPath != "" || key.Err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// origin decides whether the node's list states its addresses, or only records them.
+// origin decides whether the node's list dictates the addresses, or only records where nodes run.
 func (cfg Config) origin(d locate.Decision, expect int) endpoint.Origin {
 	switch {
 	case d.Source == locate.FromMember || d.List == nil: // an observer may have no list
@@ -31,7 +31,8 @@ func lastRun(d locate.Decision, facts locate.Facts) locate.Run {
 	return locate.Run{}
 }
 
-// hostEdited reports whether the node's entry has another host than the node has last read or written.
+// hostEdited reports whether the host in the node's entry has changed since the node last read or
+// wrote the list.
 func hostEdited(d locate.Decision, facts locate.Facts) bool {
 	run := lastRun(d, facts)
 	hasHost := func(list *peers.Peers) bool {
@@ -41,8 +42,9 @@ func hostEdited(d locate.Decision, facts locate.Facts) bool {
 	return run.Entry(run.Name) != nil && !hasHost(run.Base.Read)
 }
 
-// movedBeforeBootstrap reports whether the node has written its file from discovery, and has left that
-// address before it became a member. No cluster may exist to correct the list, so it must discover again.
+// movedBeforeBootstrap reports whether the node has written its file from discovery, and has then
+// changed its address before it became a member. There may be no cluster to correct the list, so
+// the node must run discovery again.
 func (cfg Config) movedBeforeBootstrap(d locate.Decision, facts locate.Facts, self *endpoint.Config) bool {
 	if cfg.origin(d, self.Expect) != endpoint.Written || d.Fault != nil || d.DirErr != nil {
 		return false
