@@ -37,14 +37,15 @@ func drift(elapsed time.Duration) time.Duration {
 	return time.Duration(max(0, float64(elapsed)*2*session.ClockError))
 }
 
-// readClock is the estimate from which reads compute remaining TTLs. It starts over with the first
-// new time of each term: this node may have counted an outage that a restarted leader has not.
+// readClock is the estimate from which reads compute remaining TTLs. It is reset by the first new
+// time in each term, because this node may have counted an outage that a restarted leader has not
+// counted.
 type readClock struct {
 	agreedClock
 	term uint64 // 0 before the first state
 }
 
-// follow takes the time and the term of the state.
+// follow updates the clock from the time and the term of the state.
 func (c *readClock) follow(agreed, term uint64, clock time.Duration) {
 	if c.term == 0 || term != c.term && agreed != c.heard {
 		*c = readClock{agreedClock{base: agreed, at: clock, heard: agreed}, term}

@@ -8,8 +8,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// applyEntries applies committed entries to the state machine. It returns the outcome of all of
-// them, with the answers for this node only.
+// applyEntries applies committed entries to the state machine. It returns their combined outcome,
+// which includes only the answers for this node.
 func (c *core) applyEntries(entries []*pb.Entry) (state.Outcome, error) {
 	before := c.machine.Cluster()
 	out, err := c.applyToMachine(entries)
@@ -91,7 +91,7 @@ func (c *core) notifySubscribers(out state.Outcome) {
 // updateCluster publishes the members and settings that the state machine has now.
 func (c *core) updateCluster() {
 	c.cluster.Store(c.machine.Cluster())
-	// Without a revision, which watches of keys would take for that of a key.
+	// The change has no revision, because a watch of keys would mistake it for a key's revision.
 	c.cfg.Notifier.Notify([]state.Change{{Name: ClusterKey}})
 }
 
@@ -102,7 +102,7 @@ func (c *core) currentKeys() (keys state.FrozenKeys) {
 	return keys
 }
 
-// replaceState continues with the state from a snapshot.
+// replaceState switches to the state from a snapshot.
 func (c *core) replaceState(machine *state.Machine) {
 	c.mu.Lock()
 	c.machine = machine

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxBatchDelay is about the time that a result takes to a node nearby, and its next command
-	// back.
+	// maxBatchDelay is about the time for a result to reach a nearby node, and for that node's next
+	// command to come back.
 	maxBatchDelay = 200 * time.Microsecond
 	// maxExpected is the largest number of commands for which maxBatchDelay is enough.
 	maxExpected = 8
@@ -17,22 +17,24 @@ const (
 	// A larger group of callers gets commandDelay more for each command, up to maxGroupDelay.
 	commandDelay  = 10 * time.Microsecond
 	maxGroupDelay = 2 * time.Millisecond
-	// maxMisses limits the back-off after groups that did not return, to 2^maxMisses entries.
+	// maxMisses limits the back-off to 2^maxMisses entries. The leader backs off when the expected
+	// callers do not send their next commands in time.
 	maxMisses = 6
 )
 
 // batchDelay makes a leader with nothing in flight wait for the commands that it expects. Clients
 // whose commands were in one entry tend to send the next ones at the same time; without the delay
-// the first command gets an entry of its own, and the others wait for that.
+// the first command gets an entry of its own, and the other commands wait for that entry.
 //
-// With few callers, it expects as many commands as one of the last entries had. That makes
-// handovers of a contended lock a third faster, and changes nothing for commands that come one at a
-// time.
+// With few callers, the leader expects as many commands as the largest of the last entries had.
+// That makes handovers of a contended lock a third faster, and changes nothing for commands that
+// come one at a time.
 //
-// With more, it expects the callers that were just answered to join those that wait already.
-// Otherwise they form two groups that take turns, and each command waits for two syncs. That makes
-// a fifth more writes per second. If they do not return in time, as when commands arrive
-// independently of results, the leader waits less and less often.
+// With more callers, the leader expects those that were just answered to join the callers that are
+// already waiting. Otherwise the callers form two groups that take turns, and each command waits
+// for two syncs. The delay yields a fifth more writes per second. If the callers do not return in
+// time, for example because commands arrive independently of results, the leader waits less and
+// less often.
 type batchDelay struct {
 	sizes   [3]int // commands in the last entries
 	entries int
@@ -71,8 +73,8 @@ func (b *batchDelay) applied(now time.Duration, waiting int) {
 	b.group = waiting + b.sizes[(b.entries+len(b.sizes)-1)%len(b.sizes)]
 }
 
-// answered is called when callers get results that have waited for this node's disk. They cannot
-// return earlier, so their time begins now.
+// answered is called when callers get results that have waited for this node's disk. They could not
+// send their next commands earlier, so the delay counts from now.
 func (b *batchDelay) answered(now time.Duration) { b.idle = now }
 
 // proposed is called for each entry, with the number of its commands.

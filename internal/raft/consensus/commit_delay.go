@@ -7,22 +7,24 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// seriesWrites is the length from which a series of writes is expected to continue. Its last commit
-// is announced late, which adds little to the time of so many writes.
+// seriesWrites is the number of consecutive writes after which the leader expects another write.
+// The last commit of such a series is announced late, which adds little to the total time of so
+// many writes.
 const seriesWrites = 8
 
-// commitDelay holds back the empty appends with which a leader announces a commit. It is for a caller
-// on the leader that writes one command after another: the append with its next command announces the
-// commit, too. That halves the messages of such a write.
+// commitDelay holds back the empty appends with which a leader announces a commit. It helps a
+// caller on the leader that writes one command after another: the append with the caller's next
+// command also announces the commit. That halves the messages of such a write.
 //
-// The delay ends one pass after the caller has got its result, and the loop is woken for that pass at
-// once. The caller often loses that race, so in a series of writes it gets maxBatchDelay. To Raft this
-// is a delay or a loss of messages, which it tolerates.
+// The delay ends one pass of the Raft loop after the caller has received its result, and that pass
+// is started at once. The caller's next command often arrives too late for that pass, so during a
+// series of writes the delay lasts maxBatchDelay. To Raft, this looks like delayed or lost
+// messages, which it tolerates.
 type commitDelay struct {
 	held     []*pb.Message // one for each member at most
 	due      bool          // a pass has ended since the caller was answered
 	answered time.Duration // the end of that pass
-	series   int           // delays in a row that the next entry has ended in time
+	series   int           // consecutive delays in which the next entry came in time
 }
 
 // hold reports whether m must not be sent now. wanted says whether commits are held at present. It

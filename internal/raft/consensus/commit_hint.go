@@ -9,14 +9,14 @@ import (
 
 // Raft uses a configuration once it is known to be committed, and only a leader announces that. If
 // some members miss the announcement, there may be no node that can win an election: a voter asks
-// for the votes of nodes that have left, or the longest log is on a node that takes itself for a
+// for the votes of nodes that have left, or the longest log is on a node that believes it is a
 // learner. So nodes also tell each other how far the log is committed (S5):
 //
 //   - Members add it to requests for votes and to their answers, in fields that raft ignores there.
 //   - A node that was removed adds it when it refuses a connection.
 //
-// The receiver also takes the sender's term, as it would a leader's. A leader of an earlier term
-// may have another entry at that index, and must be ignored from then on.
+// The receiver also adopts the sender's term, as it would adopt a leader's term. A leader of an
+// earlier term may have another entry at that index, and must be ignored from then on.
 
 // Applied returns the last entry that this node has applied. It does not block, and works after
 // Close.
@@ -53,7 +53,7 @@ func (m *member) addCommitHint(msg *pb.Message) {
 	}
 }
 
-// takeCommitHint uses what addCommitHint has added.
+// takeCommitHint processes the hint that addCommitHint has added to a message.
 func (m *member) takeCommitHint(msg *pb.Message) {
 	if isAboutVote(msg) {
 		m.learnCommit(link.CommitHint{Index: msg.GetCommit(), LogTerm: msg.GetRejectHint(), Term: msg.GetVote()})

@@ -10,9 +10,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// The log on disk goes back to the newest snapshot, for the next start. Other nodes get entries only
-// from memory, where a large state keeps just a tail of that log. So the newest snapshot can be too
-// old for a member that needs one. The leader then sends its state from memory.
+// The log on disk goes back to the newest snapshot, for the next start. Other nodes get entries
+// only from memory, where a large state keeps just a tail of that log. So the newest snapshot can
+// be too old for a member that needs a snapshot. The leader then sends its state from memory.
 
 // raftStorage is the log as raft reads it.
 type raftStorage struct {
@@ -35,8 +35,9 @@ func (r raftStorage) Snapshot() (*pb.Snapshot, error) {
 	return newSnapshot(m.machine.Index(), m.machine.Term(), m.conf), nil
 }
 
-// canSendFile reports whether the newest snapshot on disk is of use to other members: all entries
-// after it are in memory. One that could not be replaced may be damaged.
+// canSendFile reports whether the newest snapshot on disk is useful to other members, which
+// requires that all later entries are in memory. It also returns false if the last attempt to write
+// a snapshot failed, because the existing file may be damaged.
 func (m *member) canSendFile() bool {
 	return m.store.FirstIndex() <= m.snapshots.index+1 && m.snapshots.failures == 0
 }
@@ -49,7 +50,7 @@ func (m *member) maybeTrimLog() {
 	}
 
 	s.untrimmed = 0
-	if m.machine.Memory() > tail { // otherwise snapshots keep the log as short
+	if m.machine.Memory() > tail { // for a smaller state, snapshots already keep the log short
 		m.discard(m.sizes.indexBefore(m.applied, tail))
 	}
 }
@@ -71,16 +72,16 @@ func (m *member) compact() {
 
 	if discarded := m.store.FirstIndex() - 1; discarded < upTo {
 		upTo = discarded
-		term, _ = m.store.Log().Term(discarded) // that of the last discarded entry is known
+		term, _ = m.store.Log().Term(discarded) // the term of the last discarded entry is known
 	}
 	m.store.Compact(upTo, term)
 }
 
-// neededByOthers returns the index, at most upTo, up to which the leader can discard its log
-// without another snapshot for an active member or an observer. One that has fallen behind gets a
-// snapshot, and then the entries that were committed meanwhile. The leader keeps these up to the
-// size of the newest snapshot: so one snapshot is enough as long as the other node receives faster
-// than others write.
+// neededByOthers returns the highest index, at most upTo, up to which the leader can discard its
+// log without forcing an active member or an observer to fetch another snapshot. A node that has
+// fallen behind gets a snapshot, and then the entries that were committed meanwhile. The leader
+// keeps those entries up to the size of the newest snapshot. So one snapshot is enough, as long as
+// the node receives data faster than the cluster writes.
 func (l *leader) neededByOthers(upTo, oldest uint64) uint64 {
 	keep := func(has uint64) {
 		if has >= oldest {

@@ -15,8 +15,8 @@ import (
 
 // This file gathers the facts for package condition, and puts its result into the status.
 
-// ownAges has the facts for the symptoms Hung and Stalled, which are cheap enough for each frame. It does not
-// need raftMu.
+// ownAges returns only the facts for the symptoms Hung and Stalled. These are cheap enough to
+// compute for each frame. It does not need raftMu.
 func (c *core) ownAges() condition.Facts {
 	return condition.Facts{
 		Write: c.driver.diskBusy(),
@@ -25,7 +25,7 @@ func (c *core) ownAges() condition.Facts {
 	}
 }
 
-// ages returns all that this node waits for. It does not need raftMu.
+// ages returns how long this node has been waiting for each event. It does not need raftMu.
 func (c *core) ages() condition.Facts {
 	f := c.ownAges()
 	f.Missing = c.backlog.Age(c.lastApplied.Load(), c.clock())
@@ -55,7 +55,7 @@ func (m *member) noteRepair() {
 	m.repair.Store(int64(repair))
 }
 
-// noteReport takes what any voter's report says about the log. It does not need raftMu.
+// noteReport records what a voter's report says about the log. It does not need raftMu.
 func (c *core) noteReport(r links.Report) {
 	c.backlog.Add(r.Committed, c.clock(), c.lastApplied.Load())
 	if r.Overloaded {
@@ -66,10 +66,10 @@ func (c *core) noteReport(r links.Report) {
 // noteAdvance notes that the Raft loop has applied entries, or has seen their bytes arrive.
 func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
 
-// checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with
-// pending entries and committed none. It is called on each tick.
+// checkWrites records how long this node's writes are overdue. commitWait is how long this node has
+// led with pending entries without committing any. checkWrites is called on each tick.
 func (c *core) checkWrites(commitWait time.Duration) {
-	// By the clock: a busy process misses ticks.
+	// Use the clock, because a busy process misses ticks.
 	wait := time.Duration(c.proposals.Overdue(uint64(c.clock()/timeouts.Tick))) * timeouts.Tick
 	if commitWait > timeouts.Stuck {
 		wait = max(wait, commitWait)
@@ -81,8 +81,9 @@ func (c *core) checkWrites(commitWait time.Duration) {
 	c.noteReport(links.Report{Overloaded: c.proposals.IsOverloaded(c.allowWrite(timeouts.Stale))})
 }
 
-// checkCommits returns how long this node has led with pending entries that did not advance. If
-// they advance and yet wait long, it notes an overload. It is called on each tick.
+// checkCommits returns how long this node has led without committing any of its pending entries. If
+// entries are committed, but only after a long wait, it records an overload. It is called on each
+// tick.
 func (m *member) checkCommits() time.Duration {
 	l, now := m.leader, m.now
 	if l == nil {
@@ -105,8 +106,8 @@ func (m *member) checkCommits() time.Duration {
 	return wait
 }
 
-// renewsBehindWrites reports whether renewals take the connection of proposals. If that does not
-// deliver, the node cannot release its locks, so its sessions must end.
+// renewsBehindWrites reports whether renewals are sent on the same connection as proposals. If that
+// connection is stuck, the node cannot release its locks, so its sessions must end.
 func (c *core) renewsBehindWrites() bool {
 	return (c.condition().Has(condition.Overdue) || c.isolated.Load()) && !mutation.Bug(mutation.RenewWithoutWriting)
 }
@@ -115,7 +116,7 @@ func (c *core) renewsBehindWrites() bool {
 // can apply entries for seconds.
 func (c *core) noteRun() { c.ran.Store(int64(time.Since(c.created))) }
 
-// currentStatus returns the status of the last tick, corrected by what has not happened since.
+// currentStatus returns the status of the last tick, updated with any stall since then.
 func (c *core) currentStatus() Status {
 	s := *c.status.Load()
 	if c.ctx.Err() != nil {
@@ -148,8 +149,8 @@ func (c *core) currentStatus() Status {
 	return s
 }
 
-// describeStall says why a node has finished nothing for so long. shortage is what its disk lacks, if
-// anything, and write the age of the write in progress.
+// describeStall explains why a node has finished no work for the time idle. shortage is the
+// resource that its disk lacks, if any. write is how long the current write has taken.
 func describeStall(shortage string, write, idle time.Duration) string {
 	switch {
 	case shortage != "":

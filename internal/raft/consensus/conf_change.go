@@ -15,7 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// confState returns Raft's configuration in raft's form.
+// confState converts the cluster's configuration to the raft library's type.
 func confState(c *statepb.Cluster) *pb.ConfState {
 	conf := c.GetConfiguration()
 	return &pb.ConfState{
@@ -42,8 +42,8 @@ func inConfState(c *pb.ConfState, id uint64) bool {
 func isConfChange(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }
 
 // encodeConfChange returns the proposal of a configuration change. Raft makes it a joint change if
-// it concerns several members, and ends that by itself, with an entry that has no data. The context
-// is the index of the expected configuration (S5).
+// it concerns several members, and ends the joint change by itself, with an entry that has no data.
+// The context is the index of the expected configuration (S5).
 func encodeConfChange(c *state.Reconfiguration) *pb.ConfChangeV2 {
 	change := &pb.ConfChangeV2{Context: binary.AppendUvarint(nil, c.Expected)}
 	for _, role := range []struct {
@@ -63,8 +63,8 @@ type confChange struct {
 	*state.Reconfiguration // nil for the end of a joint change
 }
 
-// decodeConfChange returns an error for a configuration change that members do not propose, and
-// nothing for other entries.
+// decodeConfChange decodes a configuration change. It returns an error for a change that no correct
+// member would propose, and the zero value for other entries.
 func decodeConfChange(e *pb.Entry) (c confChange, err error) {
 	if !isConfChange(e) {
 		return c, nil
@@ -139,7 +139,7 @@ func nextConfState(now *pb.ConfState, change *pb.ConfChangeV2) *pb.ConfState {
 		t.Config, t.Progress, err = changer.Simple(change.GetChanges()...)
 	}
 	if err := errors.Join(restoring, err); err != nil {
-		// Raft panics here, too.
+		// The raft library would panic here too.
 		panic(fmt.Sprintf("a configuration change that the state machine has accepted: %v", err))
 	}
 	return t.ConfState()

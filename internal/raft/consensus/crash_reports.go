@@ -6,7 +6,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 )
 
-// crashReported takes a report on the leader.
+// crashReported records a voter's crash report on the leader.
 func (l *leader) crashReported(voter uint64, report crash.Report) {
 	if l.ignoresRefusals() || voter == report.Member || !slices.Contains(l.conf.GetVoters(), voter) {
 		return
@@ -18,9 +18,9 @@ func (l *leader) crashReported(voter uint64, report crash.Report) {
 // endCrashedSessions ends the sessions of a member if the reports suffice.
 //
 // The sessions belong to the incarnation in which the member is registered, and the reports must be
-// about exactly that one: wall clocks do not show which of two others is the later one. If a member
-// is registered in another incarnation than the one that others met, because its clock was set
-// back, its sessions time out.
+// about exactly that incarnation. Wall clocks cannot reliably show which of two incarnations is
+// later. If a member's clock was set back, it may be registered in a different incarnation than the
+// other nodes have met. Its sessions then time out instead.
 func (l *leader) endCrashedSessions(id uint64) {
 	if !l.termCommitted {
 		return

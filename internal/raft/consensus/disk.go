@@ -13,7 +13,8 @@ import (
 )
 
 // The Raft loop never waits for the disk. The store has each change in memory at once, where raft
-// reads it, and a worker writes the changes in batches. Only these wait for a batch (S4, S5):
+// reads it, and a worker writes the changes in batches. Only the following wait for a batch (S4,
+// S5):
 //
 //   - votes and acknowledgements, including those that this node gives to itself;
 //   - the votes of others, so that a node leads only in a term that is on its disk;
@@ -26,7 +27,7 @@ import (
 // fastSync is the longest fsync that other work may wait for, to save time on the path of a write.
 const fastSync = time.Millisecond
 
-// writeBatches writes batches for as long as there is one. It blocks, so only workers call it.
+// writeBatches writes batches until none is left. It blocks, so only workers call it.
 func (m *member) writeBatches() {
 	for b := m.unwritten.Swap(nil); b != nil; b = m.unwritten.Swap(nil) {
 		if err := m.store.Write(b); err != nil {
@@ -50,8 +51,9 @@ func (m *member) startWrite() bool {
 
 func (m *member) diskIsFast() bool { return max(m.syncs.usual(m.now), m.store.Busy()) < fastSync }
 
-// writesFirst reports whether committed entries wait for the next pass, because a write is to begin.
-// The leader waits for that write, and a worker that was woken rarely runs before this pass ends.
+// writesFirst reports whether to postpone applying committed entries to the next pass, so that a
+// disk write can begin first. The leader is waiting for that write, and a woken worker rarely runs
+// before the current pass ends.
 func (m *member) writesFirst() bool {
 	return m.leader == nil && !m.postponed && m.canApply() && m.diskIsFast()
 }
@@ -63,7 +65,7 @@ func (m *member) delegateWrite() {
 	}
 }
 
-// batchWritten releases what has waited for a batch.
+// batchWritten releases the messages and results that were waiting for a batch.
 func (m *member) batchWritten(b *store.Batch) {
 	m.store.Done()
 	for i, msg := range b.Messages {
@@ -83,8 +85,9 @@ func (m *member) batchWritten(b *store.Batch) {
 	}
 }
 
-// supersedes reports whether an acknowledgement makes an earlier one needless. Dozens wait for a slow
-// fsync. Together they would be a large packet, whose loss stops the connection for heartbeats.
+// supersedes reports whether an acknowledgement makes an earlier one unnecessary. Dozens of
+// acknowledgements can wait for one slow fsync. Sent together, they would form a large packet, and
+// its loss would stall the connection that carries heartbeats.
 func supersedes(later, earlier *pb.Message) bool {
 	acknowledges := func(msg *pb.Message) bool { return msg.GetType() == pb.MsgAppResp && !msg.GetReject() }
 	return acknowledges(later) && acknowledges(earlier) &&
@@ -106,7 +109,7 @@ func (m *member) askForVote(request *pb.Message) {
 	}
 }
 
-// skipsSync reports whether a deliberate bug concerns the message.
+// skipsSync reports whether a mutation (a deliberate bug for tests) applies to the message.
 func skipsSync(msg *pb.Message, self uint64) bool {
 	switch {
 	case msg.GetType() == pb.MsgAppResp:
@@ -126,7 +129,8 @@ func (m *member) deliver(msg *pb.Message) {
 	}
 }
 
-// withholdCommit lowers the commit index of an append or a heartbeat to the usable one (S5).
+// withholdCommit lowers the commit index of an append or a heartbeat to store.Store.UsableCommit
+// (S5).
 func (m *member) withholdCommit(msg *pb.Message) {
 	usable := m.store.UsableCommit()
 	if msg.GetCommit() <= usable {

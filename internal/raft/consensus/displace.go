@@ -7,8 +7,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// proposeDisplacing is propose. If the quota refuses a write only because of the copies under
-// state.FormerPrefix, it deletes enough of them and proposes the write again.
+// proposeDisplacing is like propose. If the quota refuses a write only because of the copies under
+// state.FormerPrefix, it deletes enough of these copies and proposes the write again.
 func (c *core) proposeDisplacing(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
 	for {
 		result, err := c.propose(ctx, cmd)
@@ -18,8 +18,9 @@ func (c *core) proposeDisplacing(ctx context.Context, cmd *statepb.Command) (*st
 	}
 }
 
-// makeRoom deletes the copies that are in the way of a transaction, which was refused at a revision.
-// It reports whether another attempt can have another result.
+// makeRoom deletes former copies so that a transaction fits into the quota. refusedAt is the
+// revision at which the transaction was refused. makeRoom reports whether another attempt might
+// succeed.
 func (c *core) makeRoom(ctx context.Context, t *statepb.Txn, refusedAt uint64) bool {
 	var deletions []*statepb.Command
 	var fits, changed bool

@@ -11,10 +11,10 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// A voter whose disk returns to an earlier copy forgets votes and acknowledgements. With another
-// voter it can then elect a leader that lacks committed entries, even a second one for the same
-// term. Raft assumes that this never happens: it does not look at committed entries again, and
-// takes entries with the same index and term for the same. So followers compare (S3):
+// A voter whose disk is restored from an earlier copy forgets votes and acknowledgements. With
+// another voter it can then elect a leader that lacks committed entries, even a second leader for
+// the same term. Raft assumes that this never happens: it does not look at committed entries again,
+// and treats entries with the same index and term as identical. So followers compare (S3):
 //
 //   - the terms and the data of a leader's entries with their own;
 //   - the entry that precedes an append, and that of a read index, by a fingerprint in a field that
@@ -97,8 +97,8 @@ func (m *member) isConsistent(index, term uint64, sameData func(own []byte) bool
 	return term == last || term < last && index < first-1
 }
 
-// checkDiscarded begins a read if an append is about entries that this node has discarded. They
-// cannot be compared, but the read index shows whether the leader lacks committed entries.
+// checkDiscarded begins a read if an append contains entries that this node has discarded. These
+// entries cannot be compared, but the read index shows whether the leader lacks committed entries.
 func (m *member) checkDiscarded(msg *pb.Message) {
 	if msg.GetType() != pb.MsgApp {
 		return
@@ -111,8 +111,9 @@ func (m *member) checkDiscarded(msg *pb.Message) {
 // errDiverged means that the leader contradicts what this node has.
 var errDiverged = errors.New("its state has diverged from that of the leader")
 
-// diverge halts the replica, and records that in the state directory: the leader may send a
-// snapshot next time, in which the contradiction cannot be seen any more.
+// diverge halts the replica, and records the contradiction in the state directory. The record is
+// needed because the leader may send a snapshot after a restart, and the snapshot would hide the
+// contradiction.
 func (m *member) diverge(leader uint64, what string) {
 	what = fmt.Sprintf("%s: %s", m.name(leader), what)
 	m.failAfter(func() { m.store.MarkDiverged(what) }, m.diverged(what))

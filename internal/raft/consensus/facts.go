@@ -30,13 +30,14 @@ type facts struct {
 	cluster     atomic.Pointer[statepb.Cluster]
 	lastApplied atomic.Uint64           // a copy of applied
 	delays      published[links.Report] // with a member's Delays and Sync
-	queued      atomic.Bool             // it leads, and entries wait long for their commit
+	queued      atomic.Bool             // this node leads, and entries wait long for their commit
 
 	// now is the clock at the beginning of a member's pass, and the time of its decisions. A pass can be
 	// long, so leases, the agreed time and delays of microseconds read the clock themselves.
 	now time.Duration
-	// hung is condition.Hung at that time. The member then falls silent, so that no other node counts
-	// on it: it has no ticks, and neither proposes, reads nor answers heartbeats.
+	// hung is true if the node had the symptom condition.Hung at the beginning of the pass. A hung
+	// member falls silent, so that no other node relies on it: it has no ticks, and does not
+	// propose, read or answer heartbeats.
 	hung bool
 
 	// These belong to the Raft loop.

@@ -30,8 +30,9 @@ func haltIfNewer(err error) error {
 		err)}
 }
 
-// failAfter takes the member out of Raft at once, and stops the replica when mark has recorded the
-// cause on disk. That comes first, because a program may exit when it sees the error. raftMu is held.
+// failAfter takes the member out of Raft at once, and stops the replica after mark has recorded the
+// cause on disk. The cause is recorded first because a program may exit when it sees the error.
+// raftMu is held.
 func (m *member) failAfter(mark func(), err error) {
 	if m.halting {
 		return

@@ -10,16 +10,16 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// The leader measures how long members take to answer heartbeats and informs the others with the
-// next ones. Both use fields of heartbeats that raft ignores: Index is the leader's clock, which
-// the answer repeats, RejectHint the time that a majority needs, and Vote the leader's election
-// timeout, unless that is the default.
+// The leader measures how long members take to answer heartbeats, and sends the result with later
+// heartbeats. It uses fields that raft ignores in heartbeats. Index is the leader's clock, which
+// the answer repeats. RejectHint is the time that a majority needs to answer. Vote is the leader's
+// election timeout, unless that is the default.
 
-// echo is the clock in the first unanswered heartbeat, and its sender.
+// echo holds the sender and the clock value of the first unanswered heartbeat.
 type echo struct{ leader, clock uint64 }
 
-// addTiming writes times into a heartbeat or its answer. Reads cause many heartbeats; one in each
-// tick is measured.
+// addTiming writes times into a heartbeat or its answer. Reads cause many heartbeats, so only one
+// heartbeat per tick is measured.
 func (m *member) addTiming(msg *pb.Message, to *peer) {
 	switch {
 	case msg.GetType() == pb.MsgHeartbeat && to.measured != m.tick:
@@ -58,11 +58,12 @@ func (m *member) measure(msg *pb.Message) {
 	}
 }
 
-// majorityResponse returns how long a majority takes to answer. A voter that has failed was perhaps
-// the fastest, and now counts as much as the slowest one that answers.
+// majorityResponse returns how long a majority takes to answer. A failed voter may have been the
+// fastest, so it now counts as at least as slow as the slowest voter that still answers.
 func (m *member) majorityResponse() time.Duration {
 	answers := func(p *peer) bool { return p != nil && p.contact.Connected && m.links.Hears(p.link) }
-	// A late voter answers many heartbeats at once, and the last of them soon.
+	// A voter with a scheduling delay answers many heartbeats at once, so the last answer looks
+	// fast. Use its delay as a lower bound.
 	takes := func(p *peer) time.Duration { return max(p.response, m.late.Of(m.name(p.GetRaftId()))) }
 
 	var slowest time.Duration
@@ -79,8 +80,8 @@ func (m *member) majorityResponse() time.Duration {
 	})
 }
 
-// measureDistance takes the round trip of a heartbeat. The shortest one is the network's, without
-// the queues of a load.
+// measureDistance records the round trip of a heartbeat. The shortest round trip shows the
+// network's latency without queueing.
 func (l *leader) measureDistance(from uint64, took time.Duration) {
 	if f := l.follower(from); f.distance == 0 || took < f.distance {
 		f.distance = max(took, 1)

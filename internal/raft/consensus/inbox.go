@@ -8,8 +8,8 @@ import (
 	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
-// maxInboxBytes limits the messages that wait for the Raft loop. Beyond it connections are not
-// read.
+// maxInboxBytes limits the messages that wait for the Raft loop. At the limit, the node stops
+// reading from its connections.
 const maxInboxBytes = 64 << 20
 
 // inbox collects work for the Raft loop, which takes all of it at once.
@@ -33,11 +33,11 @@ func newInbox() *inbox {
 	return &inbox{ready: make(chan struct{}, 1), room: make(chan struct{})}
 }
 
-// wake makes the loop take the work.
+// wake makes the Raft loop process the work.
 func (in *inbox) wake() { wakeup.Signal(in.ready) }
 
-// put lets add append work of the given size. While the inbox is full it blocks, until done is
-// closed. The caller wakes the loop, or calls tryProcess.
+// put calls add to append work of the given size. While the inbox is full, put blocks until there
+// is room or done is closed. The caller must then wake the loop, or call tryProcess.
 func (in *inbox) put(done <-chan struct{}, size int, add func(*work)) {
 	in.mu.Lock()
 	for in.size > maxInboxBytes {
@@ -55,13 +55,13 @@ func (in *inbox) put(done <-chan struct{}, size int, add func(*work)) {
 	in.mu.Unlock()
 }
 
-// do runs fn in the loop, later. It is lost if the loop has ended.
+// do queues fn to run in the Raft loop. If the loop has ended, fn never runs.
 func (in *inbox) do(fn func()) {
 	in.add(fn)
 	in.wake()
 }
 
-// add is do for a caller that calls tryProcess next.
+// add is like do, but does not wake the loop. The caller must call tryProcess next.
 func (in *inbox) add(fn func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 // immediately, and withdraws unused names every few seconds, so that acquiring the same lock again
 // costs no frame.
 
-// withdrawTicks is the time between two looks for names that no caller waits for any more.
+// withdrawTicks is the interval between checks for names that no longer have subscribers.
 const withdrawTicks = 5 * retryTicks
 
 // announced is what this node has told the leader. It belongs to the Raft loop.
@@ -37,7 +37,8 @@ func (c *core) subscribed(name string) {
 	})
 }
 
-// announceInterests sends what the leader does not know yet, if there is a connection for that.
+// announceInterests sends the leader the names that it does not know yet, if this node is connected
+// to it.
 func (c *core) announceInterests(connected bool) {
 	a := &c.announced
 	if !c.announces.Load() {
@@ -72,13 +73,14 @@ func (c *core) announceInterests(connected bool) {
 	a.pending = nil
 }
 
-// canPropose reports whether there is a connection for proposals to another node that leads.
+// canPropose reports whether another node leads, and this node has a connection for sending it
+// proposals.
 func (m *member) canPropose() bool {
 	to := m.peer(m.lead)
 	return to != nil && to.pipes.Load() != nil && to.pipes.Load().bulk.Up()
 }
 
-// interests are those of another node, as subscriptions to leader.interested.
+// interests holds another node's subscriptions to leader.interested, as cancel functions.
 type interests []func()
 
 func (i *interests) clear() {
@@ -110,7 +112,7 @@ func (l *leader) takeInterests(from uint64, replace bool, names []string) {
 	for _, name := range slices.DeleteFunc(names, isInternalKey) {
 		*all = append(*all, l.interested.ListenBelow(name, hurry))
 	}
-	hurry() // the change may have come first
+	hurry() // the change may have happened before the interest arrived
 }
 
 func isInternalKey(name string) bool { return name == ClusterKey || name == ObserversKey }

@@ -11,7 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// renewals are the requests of one node, and when the leader has received them.
+// renewals holds the requests of one node, and the time at which the leader received them.
 type renewals struct {
 	from     uint64
 	received time.Duration
@@ -26,7 +26,7 @@ func (l *leader) expireSessions() {
 	}
 	now := l.clock()
 	l.leases.Track(l.machine, now)
-	unread := late.RaftRound * l.late.Peak() // renewals of that time may still wait in this process
+	unread := late.RaftRound * l.late.Peak() // renewals received this long ago may still be unread
 	for _, id := range l.leases.Expire(now - unread) {
 		l.log.Info("session expired", "session", id)
 	}
@@ -42,8 +42,8 @@ func (l *leader) needsTimeEntry(clock time.Duration) bool {
 	return expires && timeEntryDue(l.machine.Time(), l.agreedTime.now(clock), due, led)
 }
 
-// renew confirms the renewals that a node has requested, after a read round: only a node that still
-// leads may promise anything (S11).
+// renew confirms the renewals that a node has requested. It first waits for a read round, because
+// only a node that still leads may extend a session (S11).
 func (l *leader) renew(from uint64, received time.Duration, requests []session.Request) {
 	if l.hung {
 		return // the node asks again
@@ -66,9 +66,10 @@ func (l *leader) renew(from uint64, received time.Duration, requests []session.R
 	l.confirmAfterRound(renewals{from, received, requests})
 }
 
-// isConfirmedBy reports whether a request replaces the read round: this node and the sender are a
-// majority, and both were in this term after the sender had read its clock. So no later leader began
-// before that moment. This halves the hops of a renewal among three voters.
+// isConfirmedBy reports whether the request itself makes the read round unnecessary. That is the
+// case if this node and the sender form a majority, and both were in this term after the sender had
+// read its clock. No later leader can then have begun before that moment. This halves the hops of a
+// renewal among three voters.
 func (l *leader) isConfirmedBy(from uint64, requests []session.Request) bool {
 	if len(requests) != 1 || requests[0].Term != l.term && !mutation.Bug(mutation.RenewInAnyTerm) {
 		return false
@@ -76,8 +77,9 @@ func (l *leader) isConfirmedBy(from uint64, requests []session.Request) bool {
 	return l.isMajorityWith(from)
 }
 
-// mayDefer reports whether no caller waits for the renewals: they are of the own session of a paced
-// node. Those of all such nodes share one round in each tick.
+// mayDefer reports whether the renewals can wait for the next tick. They can if they are for a
+// paced node's own session, because no caller waits for these. All deferred renewals share one read
+// round per tick.
 func (l *leader) mayDefer(from uint64, requests []session.Request) bool {
 	if p := l.follower(from); len(requests) != 1 || !state.IsObserverID(from) && (p == nil || !p.paced) {
 		return false

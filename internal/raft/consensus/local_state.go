@@ -21,8 +21,9 @@ func (c *core) showState() {
 	}
 }
 
-// Replayed is closed when a member has applied the entries that were committed at its start. If it has
-// no state then, it needs other nodes to get one. An observer never closes it.
+// Replayed is closed when a member has applied the entries that were committed at its start. If the
+// member has no state at that point, it must get the state from other nodes. On an observer, the
+// channel is never closed.
 func (c *core) Replayed() <-chan struct{} { return c.replayed }
 
 // keptPeersLists is how many revisions of the agreed peers list a replica remembers.
@@ -37,8 +38,8 @@ func (c *core) rememberPeers() {
 }
 
 // PeersLists returns the settings of the cluster at the latest revisions of its peers list, the
-// oldest first. Revisions that this node has skipped, by a snapshot, are missing. They are
-// read-only.
+// oldest first. Revisions that this node has skipped by installing a snapshot are missing. The
+// results are read-only.
 func (c *core) PeersLists() []*statepb.Cluster {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -51,7 +52,7 @@ func (c *core) copyState() *state.Snapshot {
 	return c.machine.Snapshot()
 }
 
-// Snapshot returns a copy of the local state, which may lag behind that of the cluster. It takes as
+// Snapshot returns a copy of the local state, which may lag behind the cluster's state. It takes as
 // long as a write, and the copy stays the same while the state changes.
 func (c *core) Snapshot(ctx context.Context) (*state.Snapshot, error) {
 	var copied *state.Snapshot

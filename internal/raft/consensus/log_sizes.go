@@ -14,7 +14,7 @@ func newLogSizes(base uint64) logSizes { return logSizes{base: base, sums: []int
 // add adds the next entry.
 func (s *logSizes) add(size int64) { s.sums = append(s.sums, s.sums[len(s.sums)-1]+size) }
 
-// discard forgets the entries up to an index, which was added.
+// discard forgets the entries up to an index. The entry at that index must have been added.
 func (s *logSizes) discard(upTo uint64) {
 	if upTo > s.base {
 		s.base, s.sums = upTo, s.sums[upTo-s.base:]

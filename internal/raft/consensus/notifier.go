@@ -9,5 +9,5 @@ type Notifier = notify.Notifier
 // limits and the agreed peers list.
 const ClusterKey = "\x00cluster"
 
-// ObserversKey is the name under which it reports that observers were added or removed.
+// ObserversKey is the name under which the notifier reports that observers were added or removed.
 const ObserversKey = "\x00observers"

@@ -10,17 +10,17 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
 )
 
-// An observer notices a fork by the same means as a member (divergence.go), although it has no log.
-// On each new feed it asks for its last applied entries again, and compares their terms and
-// fingerprints. If it cannot, or the leader has discarded them, it compares a snapshot. Until then
-// it applies nothing and accepts no read index. It also asks for a read index, which shows a leader
-// that is behind (S3, S20).
+// An observer detects a fork by the same means as a member (divergence.go), although it has no log.
+// On each new feed, it requests its last applied entries again, and compares their terms and
+// fingerprints. If it has no such entries, or the leader has discarded them, it compares a snapshot
+// instead. Until the comparison succeeds, it applies nothing and accepts no read index. It also
+// asks for a read index, which reveals a leader that is behind (S3, S20).
 //
-// The leader need not know any of this.
+// These checks need no support from the leader.
 
-// logTail describes the last applied entry that has data, and the empty ones after it. Those alone
-// prove nothing: the first entry of a term looks the same on both sides of a fork. The tail is
-// empty if no entry with data was applied since the last snapshot.
+// logTail describes the last applied entry that has data, and the empty entries after it. Empty
+// entries alone prove nothing: the first entry of a term looks the same on both sides of a fork.
+// The tail is empty if no entry with data was applied since the last snapshot.
 type logTail struct {
 	previousTerm uint64 // of the entry before the first one
 	entries      []entryDigest
@@ -43,8 +43,8 @@ func (t *logTail) add(previousTerm uint64, entries []*pb.Entry) {
 	}
 }
 
-// feedRequest returns a request whose answer begins with something to compare. For an empty tail it
-// names term 0, which no entry has, so a snapshot follows.
+// feedRequest returns a request whose answer begins with entries or a snapshot to compare. If the
+// tail is empty, the request names term 0. No entry has that term, so the leader sends a snapshot.
 func (o *observer) feedRequest() feed.Request {
 	before := o.applied - uint64(len(o.tail.entries))
 	return feed.Request{Observer: o.id, Index: before, Term: o.tail.previousTerm}
@@ -69,8 +69,8 @@ func (o *observer) markChecked(in *inbound) {
 	}
 }
 
-// takeReadIndex takes a leader's answer to a round of reads. The index means nothing unless the log
-// of that very process is known to continue this observer's state.
+// takeReadIndex processes a leader's answer to a round of reads. The index is valid only if the log
+// of that same process is known to continue this observer's state.
 func (o *observer) takeReadIndex(from process, answer readRequest) {
 	key := o.readKey(answer.Round)
 	if what := o.reads.contradiction(key, answer.Index); what != "" {

@@ -26,16 +26,17 @@ type feeder struct {
 	end  context.CancelFunc
 }
 
-// inbound is one such connection. Apart from conn it belongs to the loop.
+// inbound is one connection of a feeder. All fields except conn belong to the Raft loop.
 type inbound struct {
 	conn *feed.Conn
 	from process
-	// checked: the leader's log continues the observer's state; see observer_divergence.go.
+	// checked means that the leader's log is known to continue the observer's state; see
+	// observer_divergence.go.
 	checked bool
 }
 
-// chooseFeeder has a new leader feed this observer. A connection to the same process stays, because
-// it may be in the middle of a snapshot.
+// chooseFeeder connects to a new leader for the feed. It keeps an existing connection to the same
+// process, because that connection may be in the middle of a snapshot.
 func (o *observer) chooseFeeder(v *voterLink) {
 	leader := processOf(v.other)
 	if former := o.feeder; former != nil {
@@ -79,7 +80,8 @@ func (o *observer) receiveFeed(ctx context.Context, conn net.Conn, other link.Id
 	return in.conn.ReadAll(func(kind link.Kind, body []byte) error { return o.acceptFed(in, kind, body) })
 }
 
-// beginFeed requests entries on a new connection. From now on no other one changes the state.
+// beginFeed requests entries on a new connection. From now on, no other connection changes the
+// state.
 func (o *observer) beginFeed(in *inbound) {
 	o.feed = in
 	in.conn.Send(link.KindFeed, encodeValues(o.feedRequest()))
@@ -144,7 +146,7 @@ func (o *observer) apply(entries []*pb.Entry) error {
 	return nil
 }
 
-// receiveSnapshot restores a snapshot while it arrives, and continues with it if it is newer.
+// receiveSnapshot restores a snapshot while it arrives, and switches to that state if it is newer.
 func (o *observer) receiveSnapshot(in *inbound, chunks io.Reader) error {
 	machine, err := state.RestoreSharing(chunks, o.currentKeys())
 	if errors.Is(err, state.ErrNewer) {

@@ -14,7 +14,7 @@ type view struct {
 type viewVoter struct {
 	ID   uint64 `json:"id"`
 	Name string `json:"name"`
-	Addr string `json:"addr,omitempty"` // where the member has reached it last
+	Addr string `json:"addr,omitempty"` // where the sender last reached the voter
 }
 
 // readRequest asks for a read index for the round with this number. The answer repeats it with

@@ -19,13 +19,13 @@ func (o *observer) registration() []byte {
 	}
 
 	r := &statepb.Registration{Member: o.id, Observer: o.self}
-	// With a proposer it needs no entry of its own; see isRegistration.
+	// With Proposer set, the batch needs no entry of its own; see isRegistration.
 	encoded, _ := (&statepb.Batch{Proposer: o.id, Registration: r}).MarshalVT()
 	return encoded
 }
 
-// followRegistration makes the proposals use the registration that the state has. It is called
-// after each change of the state.
+// followRegistration updates the pending proposals with this observer's registration in the state.
+// It is called after each change of the state.
 func (o *observer) followRegistration(answers []state.Answer) {
 	for _, a := range answers {
 		if a.Registration != nil && a.Result.Code() != statepb.Result_OK && o.refusal != a.Result.Message().GetDetail() {
@@ -34,8 +34,8 @@ func (o *observer) followRegistration(answers []state.Answer) {
 		}
 	}
 
-	// After a removal nothing more takes effect under the former registration: what has no result
-	// then can be sent again.
+	// After a removal, no command of the former registration can take effect. So commands without a
+	// result can safely be sent again.
 	o.proposals.Answer(slices.DeleteFunc(answers, func(a state.Answer) bool {
 		return a.Result.Code() == statepb.Result_UNKNOWN_PROPOSER
 	}))

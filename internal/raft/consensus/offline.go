@@ -6,10 +6,10 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// ReadState returns the state in the directory of a replica that does not run. Its whole log is
-// applied, also the entries that the replica does not know to be committed: a majority may have
-// acknowledged them. Of cfg it uses Cluster, Self, FS, Dir and Log. Damaged or lost state is
-// outcome.ErrStateLost. The caller must lock the directory.
+// ReadState returns the state in the directory of a replica that does not run. It applies the whole
+// log, including the entries that the replica does not know to be committed: a majority may have
+// acknowledged them. It uses the fields Cluster, Self, FS, Dir and Log of cfg. The error for
+// damaged or lost state is outcome.ErrStateLost. The caller must lock the directory.
 //
 // It also reads the state of a member that must not take part any more, because an fsync has failed
 // or the leader has contradicted it: such a log may lack entries, but those that it has were

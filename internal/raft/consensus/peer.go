@@ -13,17 +13,17 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// peer is another member and the connections to it. Only its atomic fields and gone may be used
-// without raftMu.
+// peer is another member and the connections to it. Only its atomic fields and the channel gone may
+// be used without raftMu.
 type peer struct {
 	*statepb.Member
 	gone chan struct{} // closed when it has left the cluster
 
 	pipes  atomic.Pointer[pipes] // nil while this node keeps no connections to it
-	used   uint64                // the tick at which they were needed last
+	used   uint64                // the last tick at which the pipes were needed
 	urgent atomic.Bool           // see rolesChanged
 
-	// bulkIncarnation is the one that the bulk pipe was connected to last.
+	// bulkIncarnation is the incarnation that the bulk pipe was last connected to.
 	bulkIncarnation uint64
 	contact         crash.Contact
 	link            *links.Link // nil for an observer
@@ -32,7 +32,7 @@ type peer struct {
 
 	response    time.Duration // how long it takes to answer heartbeats
 	heartbeat   time.Duration // when its last heartbeat arrived
-	interrupted bool          // a connection was lost since its last answer to this node as the leader
+	interrupted bool          // a connection was lost since the peer last answered this leader
 	measured    uint64        // tick of the last heartbeat that was timed
 
 	// record is its history of failures as a leader last reported it. recordedAt is in links.Now().
@@ -46,7 +46,7 @@ type peer struct {
 }
 
 // updatePeers connects to new members, and closes the connections to those that have left the
-// cluster. If this node has, it stops.
+// cluster. If this node itself has left, the replica stops.
 func (m *member) updatePeers() {
 	m.memberList = nil
 	if m.IsRemoved(m.id) {
@@ -95,11 +95,12 @@ func (p *peer) RenewBulk() {
 	}
 }
 
-// maxStrangers is how many members a node accepts that its copy of the state does not have yet.
+// maxStrangers limits the accepted connections from members that this node's copy of the state does
+// not list yet.
 const maxStrangers = 64
 
-// meet returns the member that has connected. While this node catches up with the log, that can be
-// one that was added later. It returns nil if the member has left the cluster.
+// meet returns the member that has connected. While this node catches up with the log, the member
+// may be missing from its state. It returns nil if the member has left the cluster.
 func (m *member) meet(hello link.Hello) *peer {
 	if m.IsRemoved(hello.RaftID) {
 		return nil

@@ -12,11 +12,11 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Two members keep connections only if one of them votes. A node that lags may be wrong about that,
-// so it also connects to a member that dials it or that raft has a message for, until they are
-// idle.
+// Two members stay connected only if at least one of them votes. A lagging node may have outdated
+// roles. So it also connects to a member that dials it, or that raft has a message for, and keeps
+// those connections until they are idle.
 
-// idleTicks is how long connections stay that are not needed.
+// idleTicks is how long unneeded connections stay open.
 const idleTicks = 10 * retryTicks
 
 // pipes are the connections to a member.
@@ -71,7 +71,8 @@ func (m *member) connect(to *peer) *pipes {
 	return p
 }
 
-// disconnect closes the pipes to a member. That says nothing about its process.
+// disconnect closes the pipes to a member. Closing them is not evidence that the member has
+// crashed.
 func (m *member) disconnect(other *peer) {
 	if p := other.pipes.Swap(nil); p != nil {
 		other.contact.HangUp()
@@ -79,9 +80,9 @@ func (m *member) disconnect(other *peer) {
 	}
 }
 
-// checkPipes closes idle connections. A learner without a leader tries another member each time:
-// the voters may have changed, or it may have been removed, while it was away. It is called on each
-// tick.
+// checkPipes closes idle connections. On a learner without a leader, it also tries a different
+// member each time, because the voters may have changed, or the learner may have been removed,
+// while it was away. checkPipes is called on each tick.
 func (m *member) checkPipes() {
 	if m.tick%retryTicks != 0 || m.votes(m.id) {
 		return
@@ -101,12 +102,13 @@ func (m *member) checkPipes() {
 	}
 }
 
-// newPipe keeps a connection to a member. up and down run in the Raft loop, while the member has
-// the pipes of owner.
+// newPipe keeps a connection to a member. The callbacks up and down run in the Raft loop, but only
+// while owner is still the member's current set of pipes.
 //
-// It has no LastAddr: a member's dial recruits an empty node of that name, and a former address may
-// belong to another cluster by now. The link tries such addresses, and first checks who runs there.
-// Only the address of a connection that has just ended is dialled at once, as crash detection does.
+// The pipe's configuration has no LastAddr. A member's dial makes a node of that name join if it
+// has no state, and a former address may belong to another cluster by now. The link does try former
+// addresses, but first checks which node runs there. Only the address of a connection that has just
+// ended is dialled at once, as in crash detection.
 func (m *member) newPipe(to *peer, owner *pipes, up func(addr string, other link.Identity), down func(error)) *link.Pipe {
 	inLoop := func(fn func()) {
 		m.inbox.do(func() {
@@ -130,9 +132,9 @@ func (m *member) newPipe(to *peer, owner *pipes, up func(addr string, other link
 	})
 }
 
-// rolesChanged is called when the leader or the members have changed. It notes the connections whose
-// failure must be noticed at once, also among many learners: those between voters, and those of a learner
-// to the leader.
+// rolesChanged is called when the leader or the members have changed. It marks the connections
+// whose failure must be noticed at once, even in a cluster with many learners. These are the
+// connections between voters, and a learner's connections to the leader.
 func (m *member) rolesChanged() {
 	m.links.SetRoles(links.Roles{
 		Voters:   m.conf.GetVoters(),

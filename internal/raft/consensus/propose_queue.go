@@ -11,7 +11,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
 )
 
-// maxQueuedBytes limits the batches that wait at the leader. Small ones have as much again.
+// maxQueuedBytes limits the batches that wait at the leader. Small batches have an additional
+// allowance of the same size.
 const maxQueuedBytes = 32 << 20
 
 // batchQueue contains the encoded batches that the leader has not proposed yet. The log cannot be
@@ -26,7 +27,7 @@ type batchQueue struct {
 
 	window  proposal.Window
 	entries [][]proposal.Flight // the batches of each entry that is proposed and not applied
-	taken   []proposal.Flight   // those of the entry that is being proposed
+	taken   []proposal.Flight   // the batches of the entry that is being proposed
 }
 
 type queuedBatch struct {
@@ -91,7 +92,7 @@ func (q *batchQueue) take() [][]byte {
 // proposed is called for each entry that raft has accepted, with or without batches.
 func (q *batchQueue) proposed() { q.entries, q.taken = append(q.entries, q.taken), nil }
 
-// refused is called for each other entry.
+// refused is called for each entry that raft has not accepted.
 func (q *batchQueue) refused() {
 	for _, f := range q.taken {
 		q.window.Forget(f)

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// readRetryTicks is how long a round waits for its answer before another one is begun. The time
+	// readRetryTicks is how long a round waits for its answer before another round begins. The time
 	// doubles with each round, up to maxReadRetryTicks.
 	readRetryTicks    = 2
 	maxReadRetryTicks = retryTicks
-	// maxRounds is how many may be in progress before those that no caller needs are removed.
+	// maxRounds is how many rounds may be in progress before rounds without callers are removed.
 	maxRounds = 256
 
 	// Rounds that overlap begin minRoundGap apart on average, and at most roundBurst at once. Where
@@ -34,7 +34,7 @@ const (
 // reads are linearizable reads that wait for a read index (S10): an index that the leader had
 // committed after the read arrived, confirmed by a majority. A read does not wait for the rounds in
 // progress, but the rate of overlapping rounds is limited, so under load many reads share one. The
-// answer to a round also confirms all earlier ones, so a lost answer does no harm.
+// answer to a round also confirms all earlier rounds, so a lost answer does no harm.
 type reads struct {
 	mu     sync.Mutex // guards the two fields below
 	next   *readRound // not sent yet, nil without reads
@@ -48,21 +48,22 @@ type reads struct {
 	ready   []*readRound // confirmed, until the index is applied
 	cleaned uint64       // the tick of the last removeUnneeded
 
-	// overlapAt is when a round may begin although others are in progress. timer wakes the loop for
-	// it, at timerAt, unless answers are prompt: those come sooner than a timer, which is not free.
+	// overlapAt is the earliest time at which a round may begin while other rounds are in progress.
+	// timer wakes the loop for that round, at timerAt. No timer is set while answers are prompt,
+	// because an answer then wakes the loop sooner, and timers are not free.
 	overlapAt, timerAt time.Time
 	timer              *time.Timer
 	prompt             bool
 }
 
-// read is a read of the replica itself.
+// read is a read that the replica makes for its own purposes.
 type read struct {
 	// done is called in the Raft loop, with the confirmed index or an error.
 	done func(index uint64, err error)
 }
 
-// readRound is one request for a read index. It only counts the callers of Barrier, so those that
-// give up leave nothing behind.
+// readRound is one request for a read index. It keeps only a count of the callers of Barrier, so
+// callers that give up use no memory.
 type readRound struct {
 	reads   []*read
 	callers atomic.Int64
@@ -72,7 +73,7 @@ type readRound struct {
 	key     string // its context, which is never used twice
 	started uint64 // tick
 	sent    time.Time
-	applied uint64 // by this node when the round began
+	applied uint64 // the index that this node had applied when the round began
 	index   uint64
 }
 
@@ -88,7 +89,7 @@ func (r *readRound) finish(err error) {
 	}
 }
 
-// join lets enter add a read to the next round, and returns that round.
+// join calls enter to add a read to the next round, and returns that round.
 func (q *reads) join(enter func(*readRound)) (*readRound, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -126,7 +127,7 @@ func (q *reads) waiting() bool {
 	return q.next != nil && !q.next.isUnneeded()
 }
 
-// close fails all reads, and all later ones.
+// close fails all pending and future reads.
 func (q *reads) close(err error) {
 	q.mu.Lock()
 	q.closed = err
@@ -142,7 +143,7 @@ func (q *reads) close(err error) {
 	}
 }
 
-// retryNow begins another round at once, because a new leader knows nothing of those in progress.
+// retryNow begins another round at once, because a new leader does not know the rounds in progress.
 func (q *reads) retryNow() { q.urgent, q.retries = len(q.rounds) > 0, 0 }
 
 // startReads asks raft for a read index if a round is due.
@@ -158,8 +159,8 @@ func (m *member) startReads() {
 	}
 }
 
-// nextRound begins a round if reads wait for one, or if the answers to those in progress may be
-// lost. It returns the context for the request to the leader, nil if no round is due.
+// nextRound begins a round if reads are waiting, or if the answers to earlier rounds may be lost.
+// It returns the context for the request to the leader, nil if no round is due.
 func (c *core) nextRound() (key []byte) {
 	q := &c.reads
 	if c.lead == raft.None {
@@ -221,8 +222,9 @@ func (c *core) readKey(round uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, round)
 }
 
-// removeUnneeded removes rounds whose callers have gone. Of those in progress it removes only the
-// oldest, because the answer to a later one may confirm a round that is needed.
+// removeUnneeded removes rounds whose callers have gone. Among the rounds in progress it removes
+// only the oldest ones, because the answer to a later round may confirm an earlier round that is
+// still needed.
 func (q *reads) removeUnneeded() {
 	q.ready = slices.DeleteFunc(q.ready, (*readRound).isUnneeded)
 	for len(q.rounds) >= maxRounds && q.rounds[0].isUnneeded() {
@@ -230,7 +232,7 @@ func (q *reads) removeUnneeded() {
 	}
 }
 
-// confirmReads takes raft's answers to rounds.
+// confirmReads processes raft's answers to rounds.
 func (m *member) confirmReads(states []raft.ReadState) {
 	for _, s := range states {
 		if what := m.reads.contradiction(s.RequestCtx, s.Index); what != "" {
@@ -241,13 +243,13 @@ func (m *member) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// find returns the position of a round, -1 if it or a later one was answered before.
+// find returns the position of a round, or -1 if that round or a later round was already answered.
 func (q *reads) find(key []byte) int {
 	return slices.IndexFunc(q.rounds, func(round *readRound) bool { return round.key == string(key) })
 }
 
-// contradiction returns "" unless the answer to a round shows that the leader lacks committed
-// entries (S3).
+// contradiction describes the problem if the answer to a round shows that the leader lacks
+// committed entries (S3). Otherwise it returns "".
 func (q *reads) contradiction(key []byte, index uint64) string {
 	i := q.find(key)
 	if i < 0 || index >= q.rounds[i].applied {
@@ -257,7 +259,7 @@ func (q *reads) contradiction(key []byte, index uint64) string {
 		index, q.rounds[i].applied)
 }
 
-// confirm takes the answer to a round, which also confirms the rounds before it.
+// confirm processes the answer to a round, which also confirms the rounds before it.
 func (q *reads) confirm(key []byte, index uint64) {
 	i := q.find(key)
 	if i < 0 {

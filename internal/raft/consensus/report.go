@@ -88,7 +88,7 @@ func (m *member) checkLinks() {
 	}
 }
 
-// takeReport takes the report of a member or an observer.
+// takeReport processes the report of a member or an observer.
 func (m *member) takeReport(from uint64, r links.Report) {
 	if a := m.attached[from]; a != nil {
 		m.late.Note(a.GetName(), r.Late)
@@ -106,7 +106,8 @@ func (m *member) takeReport(from uint64, r links.Report) {
 	}
 }
 
-// acceptReport does not wait for the Raft loop to note what is committed: the loop may be stalled.
+// acceptReport accepts a report. It records the committed index without waiting for the Raft loop,
+// because the loop may be stalled.
 func (m *member) acceptReport(body []byte, from uint64) error {
 	r, err := links.DecodeReport(body)
 	if err != nil {

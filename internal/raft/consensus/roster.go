@@ -8,8 +8,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// roster has the other nodes that a member knows. The member and its parts share one. Only peers may be
-// used without raftMu.
+// roster has the other nodes that a member knows. The member and its parts share one roster. Only
+// peers may be used without raftMu.
 type roster struct {
 	known *facts
 	// peers has the other members, by Raft ID. The Raft loop replaces it, never modifies it.

@@ -8,7 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 )
 
-// dispatch takes a message of a Ready whose changes are in the store.
+// dispatch handles a message from a Ready whose changes are already in the store.
 func (m *member) dispatch(msg *pb.Message) {
 	switch kind := msg.GetType(); {
 	case kind == pb.MsgStorageAppend:
@@ -90,7 +90,7 @@ func (l *leader) sendAppend(to *follower, msg *pb.Message) {
 	}
 }
 
-// appendAnswered takes a MsgAppResp before raft does.
+// appendAnswered inspects a MsgAppResp before raft processes it.
 func (l *leader) appendAnswered(answer *pb.Message) {
 	stale := false
 	if answer.GetReject() {
@@ -104,8 +104,8 @@ func (l *leader) appendAnswered(answer *pb.Message) {
 }
 
 // precedesProbe reports whether a rejected append was sent before the current probe. After a gap, a
-// member rejects all appends that are on their way. The first rejection starts the probe, and the
-// others do not mean that it has arrived.
+// member rejects all appends that are in flight. The first rejection starts the probe. The later
+// rejections do not mean that the probe has arrived.
 func precedesProbe(rejected uint64, p tracker.Progress) bool {
 	return p.State == tracker.StateProbe && rejected != p.Next-1
 }
@@ -124,10 +124,10 @@ type unanswered struct {
 	sent  uint64 // tick, 0 if there is no such append
 }
 
-// filter reports whether to send an append. After a lost connection raft repeats the next entries
-// with each answer to a heartbeat until they are acknowledged (raft.go, MsgHeartbeatResp): many times
-// what a slow link carries. So one repetition passes each second, and filter removes its entries.
-// The answer shows whether they have arrived.
+// filter reports whether to send an append. After a lost connection, raft resends the next entries
+// with each answer to a heartbeat until they are acknowledged (raft.go, MsgHeartbeatResp). That is
+// far more data than a slow link can carry. So filter lets only one repeated append per second
+// pass, and removes its entries. The answer shows whether the original entries have arrived.
 func (u *unanswered) filter(app *pb.Message, now uint64) bool {
 	if len(app.GetEntries()) == 0 {
 		return true

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// minSnapshotBytes is the least growth of the log between two snapshots. Those of a small state
-	// are cheap, and keep its log short, also in memory.
+	// minSnapshotBytes is the least growth of the log between two snapshots. Snapshots of a small
+	// state are cheap, and keep the log short, both on disk and in memory.
 	minSnapshotBytes = 8 << 20
 	// memoryLogBytes is the same for nodes without a state directory, which only discard the log.
 	memoryLogBytes = 1 << 20
@@ -19,7 +19,7 @@ const (
 
 // snapshots is the progress of taking and receiving snapshots. It belongs to the Raft loop.
 type snapshots struct {
-	// These describe the newest one on disk. index is 0 if there is none.
+	// These describe the newest snapshot on disk. index is 0 if there is none.
 	index, term uint64
 	conf        *pb.ConfState
 
@@ -39,8 +39,8 @@ func (s *snapshots) setNewest(index, term uint64, conf *pb.ConfState) {
 	s.index, s.term, s.conf = index, term, conf
 }
 
-// snapshotThreshold returns how much the log grows before the next snapshot: by as much as that
-// will have, so that snapshots do not write more than the log.
+// snapshotThreshold returns how much the log must grow before the next snapshot. That is the
+// expected size of the snapshot, so that snapshots do not write more data than the log does.
 func (m *member) snapshotThreshold() int64 {
 	if m.store.InMemory() {
 		return min(m.cfg.SnapshotBytes, memoryLogBytes)
@@ -90,7 +90,7 @@ func (m *member) snapshotWritten(copied *state.Snapshot, err error, took time.Du
 	s.failures = 0
 	m.snapshotProblem.Clear()
 	m.log.Info("snapshot", "index", index, "took", took)
-	if index <= s.index { // one from the leader was faster
+	if index <= s.index { // a snapshot from the leader was installed first
 		return
 	}
 

@@ -21,7 +21,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// receiveSnapshot receives and restores a snapshot of the leader before raft hears of it.
+// receiveSnapshot receives and restores a snapshot of the leader before it passes the snapshot to
+// raft.
 func (s *transfers) receiveSnapshot(conn net.Conn, hello link.Hello) {
 	err := errors.New("this node keeps no snapshots")
 	if !s.store.InMemory() {
@@ -114,8 +115,8 @@ func (m *member) offerSnapshot(msg *pb.Message, received *state.Machine) error {
 	}
 }
 
-// beginWith installs a snapshot that was written before this node joined. Raft would ignore it, so
-// Raft starts again with it.
+// beginWith installs a snapshot that was written before this node joined. A running Raft node would
+// ignore that snapshot, so beginWith restarts Raft from it.
 func (m *member) beginWith(s *pb.Snapshot) error {
 	if s.GetMetadata().GetIndex() <= m.store.LastIndex() {
 		return errors.New("this node's log is newer than the snapshot")
@@ -133,8 +134,8 @@ func (m *member) beginWith(s *pb.Snapshot) error {
 	return err
 }
 
-// receiveChunks receives a snapshot and restores it while it arrives. It is stored with the others
-// only after that, because the next start relies on them.
+// receiveChunks receives a snapshot, and restores the state while the data arrives. The file joins
+// the stored snapshots only after a successful restore, because the next start relies on them.
 func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, msg *pb.Message, meta snapshot.Meta) (*state.Machine, error) {
 	w, err := s.store.Snapshots().Receive(meta)
 	if err != nil {
@@ -165,9 +166,10 @@ func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, msg *
 	return machine, w.Commit()
 }
 
-// awaitTerm blocks until the term of a snapshot's sender is on disk; its heartbeats bring that term.
-// The snapshot must not be there first: after a power loss, this node would listen to an earlier
-// leader, which can have other entries at committed indexes (S4).
+// awaitTerm blocks until the term of a snapshot's sender is on disk. The sender's heartbeats
+// deliver that term. The snapshot must not reach the disk first. Otherwise, after a power loss,
+// this node would accept an earlier leader, which can have different entries at committed indexes
+// (S4).
 func (s *transfers) awaitTerm(term uint64) error {
 	ctx, cancel := context.WithTimeout(s.ctx, chunkTimeout)
 	defer cancel()

@@ -50,7 +50,7 @@ type transfers struct {
 	turns     feed.Turns
 }
 
-// transfersHost is what transfers asks of its member.
+// transfersHost is the part of a member that transfers uses.
 type transfersHost interface {
 	currentKeys() state.FrozenKeys
 	checkSnapshot(msg *pb.Message, received *state.Machine) error
@@ -85,7 +85,8 @@ type transfer struct {
 	// unreachable is set if the transfer has failed before the file was read.
 	unreachable bool
 	turn        *feed.Turn
-	// cancel ends it when the member has restarted: a host that loses power resets no connection.
+	// cancel ends the transfer when the member has restarted. It is needed because a host that
+	// loses power does not reset its connections.
 	cancel context.CancelFunc
 }
 
@@ -113,7 +114,7 @@ func (m *member) sendSnapshot(msg *pb.Message) {
 	m.wg.Go(func() {
 		defer cancel()
 		err := m.transfers.transferSnapshot(ctx, to, t, msg, waits)
-		failed := err != nil && m.knownTerm.Load() == term // an election is no fault of the file or the member
+		failed := err != nil && m.knownTerm.Load() == term // ignore failures that an election caused
 		if failed {
 			m.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
 			m.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
@@ -135,7 +136,8 @@ func (m *member) sendSnapshot(msg *pb.Message) {
 }
 
 // replaceIfDamaged reads a snapshot whose transfer has failed. If the file is damaged or missing,
-// the state in memory is written again: the member needs that, and so does this node's next start.
+// the state in memory is written again: the member needs a valid snapshot, and so does this node's
+// next start.
 func (m *member) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 	if t.unreachable || t.copied != nil || m.ctx.Err() != nil {
 		return
@@ -151,7 +153,7 @@ func (m *member) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 	}
 
 	m.inbox.do(func() {
-		// Nothing is needed if there is a newer one.
+		// Nothing is needed if there is a newer snapshot.
 		if m.snapshots.index == of.GetIndex() && !m.snapshots.writing {
 			m.log.Error("the newest snapshot cannot be read, writing another one; check the disk", "error", err)
 			m.recordDisk("it cannot read its newest snapshot, and writes another one", err)

@@ -2,22 +2,26 @@ package consensus
 
 import "time"
 
-// An entry deletes a limited number of expired keys (S17), and an idle leader proposes one in each
-// tick. If that leaves keys behind, the leader adds sweeps: entries without commands.
+// Each entry deletes a limited number of expired keys (S17), and an idle leader proposes one such
+// entry per tick. If expired keys remain, the leader adds sweeps, which are entries without
+// commands.
 
 const (
-	// sweepPause is the time for each sweep. It leaves most of the Raft loop to other work.
+	// sweepPause is the time budgeted for each sweep. It leaves most of the Raft loop's time to
+	// other work.
 	sweepPause = 3 * time.Millisecond
-	// sweepShare is sweepPause for the sweeps that follow commands. The callers wait until those are
-	// applied, too. A sweep takes about 1 ms, so that adds a tenth to the fsync.
+	// sweepShare replaces sweepPause for sweeps that follow commands, because the callers of these
+	// commands also wait until the sweeps are applied. A sweep takes about 1 ms, so sweeps add a
+	// tenth to the time of the fsync.
 	sweepShare = 10 * time.Millisecond
 	// slowSweepTime is how long the leader adds no sweeps after a condition on a prefix.
 	slowSweepTime = time.Hour
 )
 
 // noteHistoryRead is called when a condition on a prefix was applied. Such a condition fails if the
-// history no longer reaches its revision. Sweeps replace the default history within 50 ms, so a
-// program that needs longer from its read to its commit would fail until the last key is gone.
+// history no longer reaches its revision. Sweeps overwrite a history of the default size within 50
+// ms. A program that needs longer between its read and its commit would then fail until all expired
+// keys are deleted.
 func (m *member) noteHistoryRead() { m.slowSweepEnd = m.now + slowSweepTime }
 
 // sweepRoom returns how many sweeps may be added to the entries in flight.

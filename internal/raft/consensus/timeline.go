@@ -23,14 +23,15 @@ type history struct {
 	term   uint64 // of the last leader
 }
 
-// recordLeader records a new leader. The loss of the last one is the cause.
+// recordLeader records a new leader in the timeline, with the loss of the previous leader as the
+// cause.
 func (m *member) recordLeader() {
 	h := &m.history
 	if !m.live && m.cfg.Timeline != nil { // committed entries from before the start follow now
 		// add fails only when the replica ends.
 		_ = m.reads.add(&read{done: func(_ uint64, err error) { m.live = m.live || err == nil }})
 	}
-	if h.term == m.term { // this node has met it again
+	if h.term == m.term { // this node has reconnected to the same leader
 		h.lost = ""
 		return
 	}

@@ -18,7 +18,7 @@ import (
 
 // TransferLeader makes the voter with this name the leader, or any other voter than the present
 // leader if name is "". It blocks until [Replica.Status] shows that, or until ctx ends. ErrInvalid
-// means that the name is not that of a voter, ErrUnreachable that the voter does not answer.
+// means that no voter has that name, and ErrUnreachable means that the voter does not answer.
 func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 	former, asked := "", false
 	for {
@@ -44,7 +44,7 @@ func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 
 		asked = true
 		r.inbox.do(func() {
-			if r.name(r.lead) == s.Leader { // else another one leads since the last tick
+			if r.name(r.lead) == s.Leader { // otherwise the leader has changed since the last tick
 				r.role.requestTransfer(to)
 			}
 		})

@@ -13,19 +13,20 @@ import (
 )
 
 const (
-	// maxTermsAhead is how many elections this node may have missed. Terms are never taken back: a
-	// wrong high one would count in the whole cluster, and the highest would prevent all further
-	// elections.
+	// maxTermsAhead is how many elections this node may have missed. Terms never decrease. So a
+	// wrong high term would spread to the whole cluster, and the highest possible term would
+	// prevent all further elections.
 	maxTermsAhead = 1 << 24
-	// maxEntriesAhead is how many entries this node may lack: years of them.
+	// maxEntriesAhead is how many entries this node may lack. A cluster takes years to write that
+	// many.
 	maxEntriesAhead = 1 << 38
 )
 
-// messageLimits are the limits that this node's state sets to what correct members can send.
-// Readers of connections check messages against them, because raft trusts its peers: it would
-// panic, or permanently believe a wrong message.
+// messageLimits bounds the messages that correct members can send, given this node's state. The
+// goroutines that read connections check messages against these limits. Raft trusts its peers, so
+// it would panic on a wrong message, or believe it permanently.
 //
-// The Raft loop updates them before it sends anything that an answer can refer to.
+// The Raft loop updates the limits before it sends anything that an answer can refer to.
 type messageLimits struct {
 	mu sync.Mutex // guards limits
 	limits
@@ -161,10 +162,10 @@ func checkMessage(m *pb.Message) string {
 	return ""
 }
 
-// lostClaims counts the messages that say that this node has acknowledged entries that it does not
-// have. If that is true, its disk has lost them and it must stop (S3); the leader then repeats it
-// on every connection. Without a cluster key anyone can send it as well; the next heartbeat of the
-// leader refutes that.
+// lostClaims counts the messages which claim that this node has acknowledged entries that it does
+// not have. If the claim is true, the node's disk has lost those entries, and the node must stop
+// (S3). The leader then repeats the claim on every connection. Without a cluster key, anyone can
+// send such a message, but the leader's next heartbeat refutes a false claim.
 type lostClaims struct {
 	count int
 	since uint64 // tick of the first

@@ -11,13 +11,14 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// probePauses precede the attempts of a probe. There are several because a dying process may close
-// its connections before its listener, whose backlog then accepts the first attempts.
+// probePauses are the pauses before the attempts of a probe. A probe needs several attempts because
+// a dying process may close its connections before its listener. The listener's backlog then
+// accepts the first attempts.
 var probePauses = [...]time.Duration{0, 2 * time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond}
 
 // Answer is the result of a probe. The zero value means silence, or an error that proves nothing.
 type Answer struct {
-	Incarnation uint64 // that has answered, or 0
+	Incarnation uint64 // of the process that has answered, or 0
 	Refused     bool
 }
 

@@ -9,8 +9,8 @@ import (
 // Report says that an incarnation of a node has crashed, as seen by one voter.
 type Report struct{ Member, Incarnation uint64 }
 
-// Reports are those that a leader has received in its term: for each report the voters that sent
-// it, and the tick. Create them with make.
+// Reports holds the crash reports that a leader has received in its term. For each report, it maps
+// the voters that sent the report to the tick of arrival. Create it with make.
 type Reports map[Report]map[uint64]uint64
 
 // Add records the report of a voter.
@@ -34,7 +34,8 @@ func (r Reports) Expire(now uint64) {
 	})
 }
 
-// Proves reports whether the leader itself and a majority of so many voters have sent a report.
+// Proves reports whether a majority of the voters, including the leader itself, has sent a report.
+// voters is the total number of voters.
 func (r Reports) Proves(report Report, leader uint64, voters int) bool {
 	_, seenHere := r[report][leader]
 	return seenHere && len(r[report]) > voters/2

@@ -16,8 +16,9 @@ import (
 // namedLosses is how many locks and groups of one session an event describes.
 const namedLosses = 10
 
-// NextEvent describes the first of the events, and returns how many of them that covers. The locks
-// and groups that end with one session are one event, so that they do not displace all others.
+// NextEvent describes the first of the events, and returns how many events the description covers.
+// The locks and groups that end with one session are one event, so that they do not push all other
+// events out of the timeline.
 func NextEvent(events []state.Event) (e timeline.Event, covered int) {
 	first := events[0]
 	e.Kind, e.Text, e.Cause = describeEvent(first)
@@ -63,7 +64,7 @@ func describeLosses(losses []state.Event) (timeline.Kind, string) {
 		sessionOwner(losses[0]), strings.Join(counts, " and "), strings.Join(parts, "; "))
 }
 
-// sessionOwner returns whose session an event is about.
+// sessionOwner names the owner of the session that an event is about.
 func sessionOwner(e state.Event) string {
 	node := cmp.Or(e.Node, "a former node") // the session of a client can outlast an observer
 	if e.Client {

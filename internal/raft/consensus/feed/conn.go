@@ -25,8 +25,9 @@ const (
 // ErrHungUp means that this side has ended a connection.
 var ErrHungUp = errors.New("this node has closed the connection")
 
-// Conn is a connection between an observer and a member. One goroutine reads it. It is written
-// either with Send, by any number of goroutines while Pump runs, or with Write, by one.
+// Conn is a connection between an observer and a member. One goroutine reads it. There are two ways
+// to write to it: any number of goroutines call Send while Pump runs, or a single goroutine calls
+// Write.
 type Conn struct {
 	conn   net.Conn
 	route  link.Route // of the frames that are sent
@@ -34,8 +35,8 @@ type Conn struct {
 	// Silence is how long a read may wait for the next byte, 0 for no limit. It belongs to the
 	// reader.
 	Silence time.Duration
-	// Excused reports whether so long a silence is no sign of a failure at present. It may be nil,
-	// and belongs to the reader.
+	// Excused reports whether a silence of this length is currently expected, and so is not a
+	// failure. It may be nil, and belongs to the reader.
 	Excused func(silence time.Duration) bool
 	// Received counts the bytes that were read.
 	Received atomic.Uint64
@@ -67,20 +68,21 @@ func (c *Conn) Fail(cause error) { c.fail(cause) }
 // Read blocks until it can return the next frame.
 func (c *Conn) Read() (link.Kind, []byte, error) { return c.frames.Read() }
 
-// close closes the connection. If the reason is silence it says so first: the other side must not
-// take the end of the connection for a sign of a crash (S12).
+// close closes the connection. If the reason is silence, it first sends a frame that says so.
+// Otherwise the other side could mistake the closed connection for a crash (S12).
 func (c *Conn) close() {
 	c.closeOnce.Do(func() {
 		if cause := context.Cause(c.ctx); link.TimedOut(cause) || cause == link.ErrReplaced {
 			c.conn.SetWriteDeadline(time.Now().Add(timeouts.Tick))
 			last := link.AppendFrame(nil, c.route, link.KindSilence, nil)
-			_, _ = c.conn.Write(last) // without room, the end does not arrive either
+			_, _ = c.conn.Write(last) // if the buffer is full, the close does not arrive either
 		}
 		link.HangUp(c.conn)
 	})
 }
 
-// patientReader limits the time between two bytes, and not that of a frame, which may be large.
+// patientReader limits the time between two bytes. It does not limit the time for a whole frame,
+// which may be large.
 type patientReader struct{ *Conn }
 
 func (r patientReader) Read(p []byte) (int, error) {
@@ -99,8 +101,8 @@ func (r patientReader) Read(p []byte) (int, error) {
 	}
 }
 
-// ReadAll passes frames to accept until the connection ends or accept returns an error, which ends
-// it. It returns the reason.
+// ReadAll passes frames to accept until the connection ends or accept returns an error. Such an
+// error ends the connection. It returns the reason.
 func (c *Conn) ReadAll(accept func(kind link.Kind, body []byte) error) error {
 	for {
 		kind, body, err := c.frames.Read()
@@ -160,8 +162,8 @@ func (c *Conn) Write(kind link.Kind, body []byte) error {
 	return c.writeEncoded(link.AppendFrame(nil, c.route, kind, body))
 }
 
-// writeEncoded blocks until encoded frames are written. A slow reader is fine; one that reads nothing ends
-// the connection.
+// writeEncoded blocks until encoded frames are written. It tolerates a slow reader, but ends the
+// connection if the reader makes no progress.
 func (c *Conn) writeEncoded(frames []byte) error {
 	for len(frames) > 0 {
 		c.conn.SetWriteDeadline(time.Now().Add(timeouts.MemberPatience))
@@ -175,7 +177,7 @@ func (c *Conn) writeEncoded(frames []byte) error {
 	return nil
 }
 
-// reuse empties a buffer, and lets go of a large one.
+// reuse empties a buffer for reuse. It drops a large buffer instead.
 func reuse(buffer []byte) []byte {
 	if cap(buffer) > keptBuffer {
 		return nil

@@ -13,7 +13,8 @@ import (
 // ErrFrame means that a frame is malformed or out of place.
 var ErrFrame = errors.New("invalid frame")
 
-// MaxInterests is the number of names beyond which a node is interested in everything.
+// MaxInterests limits the names that a node can announce. A node with more names gets all changes
+// at once.
 const MaxInterests = 1 << 15
 
 // Request asks for the entries after the one with this index and term. Index is 0 without a
@@ -105,10 +106,10 @@ func (c *Conn) Snapshot(first []byte) io.Reader {
 	return &chunkReader{frames: c.frames, rest: first, ended: len(first) == 0}
 }
 
-// chunkReader reads a snapshot from frames, up to an empty one.
+// chunkReader reads a snapshot from frames, until an empty frame arrives.
 type chunkReader struct {
 	frames *link.FrameReader
-	chunk  []byte // the last one; the next one reuses its memory
+	chunk  []byte // the last chunk; the next chunk reuses its memory
 	rest   []byte
 	ended  bool
 }

@@ -1,9 +1,10 @@
 // Package feed carries the committed log to observers (S20).
 //
 // An observer gets the committed entries from the leader, on a second connection, and a snapshot if
-// the log does not go back far enough. It sends its proposals and interests there. Each feed has a
-// goroutine that reads the log at the observer's speed: nothing is queued for it, and the Raft loop
-// never waits for it. The feeds end when the leader loses its leadership.
+// the log does not go back far enough. The observer sends its proposals and interests on the same
+// connection. Each feed has a goroutine that reads the log at the observer's speed: nothing is
+// queued for the observer, and the Raft loop never waits for it. The feeds end when the leader
+// loses its leadership.
 package feed
 
 import (
@@ -21,7 +22,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// chunkBytes limits a frame of entries or of a snapshot, and a write.
+// chunkBytes limits the size of a frame with entries or snapshot data, and the size of one write.
 const chunkBytes = 256 << 10
 
 // Source is what a feed reads. All of it must be safe for concurrent use.

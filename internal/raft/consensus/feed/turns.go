@@ -9,29 +9,31 @@ import (
 )
 
 const (
-	// maxTransfers is how many snapshots a node sends at full speed to paced nodes.
+	// maxTransfers is how many snapshots a node sends at the same time at full speed to paced nodes
+	// (observers and most learners).
 	maxTransfers = 2
-	// A transfer that takes longer than sliceTime for sliceBytes stops counting: it costs little,
-	// and must not keep others waiting.
+	// A transfer that needs longer than sliceTime for sliceBytes no longer counts against
+	// maxTransfers. Such a slow transfer costs little, and must not keep others waiting.
 	sliceTime  = 500 * time.Millisecond
 	sliceBytes = 4 << 20
 )
 
-// Turn is the right to send a snapshot. The nil turn is that of a member which need not wait.
+// Turn is permission to send a snapshot. A member that need not wait uses a nil Turn.
 type Turn struct {
 	slow    *time.Timer
 	release func()
 	sent    int // bytes of the current slice
 }
 
-// Turns limits the snapshots that are sent at a time. It contains a token for each of them.
+// Turns is a semaphore that limits how many snapshots are sent at a time. It contains one token for
+// each transfer.
 type Turns chan struct{}
 
-// NewTurns returns turns of which none is taken. They are safe for concurrent use.
+// NewTurns returns a Turns with all turns free. It is safe for concurrent use.
 func NewTurns() Turns { return make(Turns, maxTransfers) }
 
-// Await blocks until a snapshot may be sent, or ctx ends. Meanwhile it calls waiting, unless that
-// is nil, every timeouts.Ping; an error of it ends the wait.
+// Await blocks until a snapshot may be sent, or ctx ends. If waiting is not nil, Await calls it
+// once per timeouts.Ping, and stops waiting if it returns an error.
 func (t Turns) Await(ctx context.Context, waiting func() error) (*Turn, error) {
 	ticker := time.NewTicker(timeouts.Ping)
 	defer ticker.Stop()

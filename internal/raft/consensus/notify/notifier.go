@@ -15,8 +15,8 @@ import (
 type Notifier struct {
 	mu          sync.Mutex // guards the fields below
 	subscribers map[string]subscriberList
-	// lengths counts the keys of subscribers by length, so that a change needs as many lookups as
-	// there are lengths.
+	// lengths counts the subscribed keys by their length. A change then needs only one lookup for
+	// each distinct length.
 	lengths map[int]int
 	calls   uint64 // of Notify
 	newName func(string)
@@ -71,10 +71,10 @@ func (n *Notifier) Subscribe(prefix string) (changed <-chan uint64, cancel func(
 
 // Listen calls fn after changes of exactly this name were applied, and when the whole state was
 // replaced: once after any number of changes that are applied together. The Raft loop waits for fn,
-// so it must be fast and must not call Propose or Barrier; it may call View. Calls can overlap.
+// so fn must be fast and must not call Propose or Barrier; it may call View. Calls can overlap.
 // cancel may be called more than once and does not wait for a call in progress.
 //
-// It is faster than Subscribe, which wakes a goroutine first.
+// Listen is faster than Subscribe, which has to wake a goroutine first.
 func (n *Notifier) Listen(name string, fn func()) (cancel func()) {
 	return n.add(&subscriber{key: name, exact: true, notify: func(uint64) { fn() }})
 }

@@ -6,27 +6,30 @@ import (
 )
 
 const (
-	// firstProbation is how long a member must work before it displaces a voter. That doubles with
-	// each relapse, up to maxProbation. A member that has worked for so long has no relapses.
+	// firstProbation is how long a member must work before it may displace a voter. The probation
+	// doubles with each relapse (a failure after a passed probation), up to maxProbation. Once a
+	// member has worked for maxProbation, its relapses are forgotten.
 	firstProbation = time.Second
 	maxProbation   = 10 * time.Minute
 	// briefProbation is the longest probation that Ready waits for.
 	briefProbation = 4 * time.Second
-	// hiccup is the longest interruption that starts the probation again without being a relapse.
+	// hiccup is the longest interruption that restarts the probation, but does not count as a
+	// relapse.
 	hiccup = 2 * time.Second
-	// unsteadyRelapses, a probation of 64 s, is the least for a member that has recovered twice
-	// without a restart. That is no rollout: its link or its disk comes and goes.
+	// unsteadyRelapses is the minimum number of relapses for a member that has recovered twice
+	// without a restart. It gives a probation of 64 s. A rolling restart cannot explain such
+	// failures, so the member's link or disk is flapping.
 	unsteadyRelapses = 6
 )
 
-// History is how steadily a member has worked. It keeps a zone that flaps from taking votes again
-// and again: a member that fails after its probation gets a longer one, until it no longer passes.
-// The zero value is a member that was never seen to work.
+// History records how reliably a member has worked. It keeps a flapping zone from taking votes
+// again and again: a member that fails after its probation gets a longer probation, until it no
+// longer passes. The zero value describes a member that was never seen to work.
 type History struct {
 	works       bool
 	since       time.Duration // when works last changed
 	incarnation uint64
-	passed      bool // the probation, and has not relapsed since
+	passed      bool // it has passed the probation, and has not relapsed since
 	relapses    int
 	down        bool // it has not worked since its last relapse
 	recoveries  int  // from a relapse, without a restart
@@ -62,7 +65,7 @@ func (h *History) Observe(now time.Duration, works bool, incarnation uint64) {
 
 // Probation returns how much longer the member must work before it may displace a voter.
 func (h *History) Probation(now time.Duration) time.Duration {
-	const doublings = 10 // reach maxProbation
+	const doublings = 10 // enough to reach maxProbation
 	whole := min(firstProbation<<min(h.relapses, doublings), maxProbation)
 	if !h.works {
 		return whole
@@ -81,7 +84,8 @@ type Record struct {
 	Passed, Down         bool
 }
 
-// Record returns the record for the next leader, and false if the member has failed only by restarts.
+// Record returns the record for the next leader, and false if restarts were the member's only
+// failures.
 func (h *History) Record() (Record, bool) {
 	r := Record{
 		Incarnation: h.incarnation,

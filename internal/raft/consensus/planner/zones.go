@@ -11,12 +11,12 @@ import (
 // The voters are safe if no zone has a majority of the votes. A node without a zone counts as a zone
 // of its own, so a cluster without zones is always safe, and nothing in this file affects it.
 //
-// Three rules lead to safe voters (S6). Free votes go to the zones that have fewest. A learner
-// displaces a voter of the zone that has too many. And three voters are preferred to five if only
-// three can be safe.
+// Three rules lead to safe voters (S6). Unassigned votes go to the zones with the fewest votes. A
+// learner displaces a voter of the zone that has too many. And three voters are preferred to five
+// if only three can be safe.
 
-// briefSilence is how long a silent voter is a reason to stay at three voters. An election or a
-// restart takes less.
+// briefSilence is how long a silent voter still counts as a reason to stay at three voters. An
+// election or a restart takes less time.
 const briefSilence = 10 * time.Second
 
 // hasZones reports whether any member has a zone.
@@ -24,8 +24,8 @@ func (c Cluster) hasZones() bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Zone != "" })
 }
 
-// isProven reports whether a member works, has done so for long enough, and is known to be in its
-// zone or in none.
+// isProven reports whether a member works, has passed its probation, and has a known zone or is
+// known to have none.
 func (m Member) isProven() bool { return m.works() && m.Probation == 0 && !m.ZoneUnknown }
 
 func filter(members []Member, keep func(Member) bool) []Member {
@@ -37,7 +37,7 @@ func votesBeside(m Member, voters []Member) int {
 	return count(voters, func(v Member) bool { return m.Zone != "" && v.Zone == m.Zone })
 }
 
-// canBeSafe reports whether there are n among the members of which no zone has a majority.
+// canBeSafe reports whether n of the members can be chosen so that no zone has a majority.
 func canBeSafe(members []Member, n int) bool {
 	usable, inZone := 0, make(map[string]int)
 	for _, m := range members {
@@ -48,7 +48,8 @@ func canBeSafe(members []Member, n int) bool {
 	return usable >= n
 }
 
-// pool returns the voters that stay, and the learners that could join them in a known zone.
+// pool returns the voters that stay, and the learners that could become voters and whose zone is
+// known.
 func (r roster) pool() []Member {
 	return slices.Concat(r.voters, filter(r.ready, func(m Member) bool { return !m.ZoneUnknown }))
 }
@@ -69,7 +70,7 @@ func (p *planner) voterLimit(r roster) int {
 	return maxVoters
 }
 
-// mostNeeded returns the index of the learner that is to join the voters, which will be n.
+// mostNeeded returns the index of the best learner to promote. n is the target number of voters.
 func (p *planner) mostNeeded(learners, voters []Member, n int) int {
 	if !p.hasZones() {
 		return 0
@@ -88,8 +89,9 @@ func (p *planner) mostNeeded(learners, voters []Member, n int) int {
 	return slices.Index(learners, best)
 }
 
-// leastNeeded returns the index of the voter to demote, which is never the leader: a failing one,
-// else one of the zone with most votes, else one that lags, else the last one.
+// leastNeeded returns the index of the voter to demote, which is never the leader. In order of
+// preference, that is a failing voter, a voter in the zone with the most votes, a lagging voter, or
+// the last voter.
 func (p *planner) leastNeeded(voters []Member) int {
 	zones := p.hasZones()
 	others := filter(voters, func(m Member) bool { return m.ID != p.Self })
@@ -117,7 +119,7 @@ func falseFirst(a, b bool) int {
 }
 
 // displace moves one vote out of the zone that has a majority, if that is a step towards safe
-// voters. r.voters are all the voters, and no other change of them is due.
+// voters. r.voters are all the voters, and no other change of the voters may be due.
 func (p *planner) displace(next *state.Reconfiguration, r roster) {
 	n := len(r.voters)
 	crowded := filter(r.voters, func(m Member) bool { return votesBeside(m, r.voters) > n/2 })
@@ -143,13 +145,14 @@ func (p *planner) displace(next *state.Reconfiguration, r roster) {
 	next.Voters, next.Learners = append(next.Voters, successor.ID), append(next.Learners, displaced.ID)
 }
 
-// canSpare reports whether a voter may be displaced now. During the change, writes need a majority of
-// the former voters and of the next ones.
+// canSpare reports whether a voter may be displaced now. During the change, writes need a majority
+// of both the old and the new voters.
 func canSpare(voters []Member, m Member) bool {
 	return !m.works() || count(voters, Member.works) > len(voters)/2+1
 }
 
-// awaitProbation names the learner whose probation keeps n voters from becoming safe, if any does.
+// awaitProbation records a reason for waiting if only a learner's probation keeps n voters from
+// becoming safe.
 func (p *planner) awaitProbation(r roster, crowded string, n int) {
 	waiting := filter(r.ready, func(m Member) bool {
 		return m.Probation > 0 && !m.ZoneUnknown && votesBeside(m, r.voters) < n/2

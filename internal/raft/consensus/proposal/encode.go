@@ -13,7 +13,7 @@ type Command interface {
 	MarshalToSizedBufferVT(dst []byte) (int, error)
 }
 
-// The most bytes that a batch has beside its commands, and adds to each of them.
+// The maximum overhead of a batch in bytes: once for the batch, and once for each command.
 const (
 	batchOverhead   = 2 * (1 + binary.MaxVarintLen64)
 	commandOverhead = 1 + binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64

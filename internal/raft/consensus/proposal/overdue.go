@@ -1,22 +1,22 @@
 package proposal
 
 const (
-	// overdueTicks is how long commands may go without any result: five seconds, and the time that
+	// overdueTicks is how long commands may go without any result: five seconds, plus the time that
 	// the largest batch takes at slowBytesPerTick.
 	overdueTicks     = 5 * minRetryTicks
 	slowBytesPerTick = (64 << 10) / minRetryTicks
 )
 
-// silence is a time in which commands were pending and none had a result. It outlasts calls that are
-// abandoned and repeated.
+// silence is a period in which commands were pending, but none got a result. The period continues
+// when callers abandon their calls and retry.
 type silence struct {
 	since   uint64 // tick, 0 if there is none
 	pending uint64 // the last tick at which a call was pending
 	largest int    // bytes of a batch
 }
 
-// Overdue returns for how many ticks no command has had a result, 0 unless that is too long. The
-// Raft loop calls it on each tick.
+// Overdue returns for how many ticks no command has had a result, or 0 if that time is still within
+// the limit. The Raft loop calls it on each tick.
 func (p *Pending) Overdue(now uint64) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -37,7 +37,7 @@ func (p *Pending) Overdue(now uint64) uint64 {
 	return s.pending - s.since
 }
 
-// NewLeader gives the pending commands their full time again.
+// NewLeader restarts the time limit for the pending commands.
 func (p *Pending) NewLeader() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

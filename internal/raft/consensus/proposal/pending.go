@@ -2,8 +2,9 @@
 // chooses which to send next, numbers them, encodes them in batches, and decides when they are sent
 // again (S8). Retries count in ticks of the Raft loop.
 //
-// Only a [Window] of commands is in flight. The others wait on their node, where clients get equal
-// shares, locks pass keys, and a caller that gives up costs the cluster nothing.
+// Only a [Window] of commands is in flight. The other commands wait on their node. There, clients
+// get equal shares, commands for locks overtake commands for keys, and a caller that gives up costs
+// the cluster nothing.
 package proposal
 
 import (
@@ -19,8 +20,8 @@ import (
 )
 
 const (
-	// MaxCommandBytes is the size of the largest command. An entry, a frame and a raft message
-	// contain several.
+	// MaxCommandBytes is the size of the largest command. An entry, a frame and a raft message can
+	// each contain several commands.
 	MaxCommandBytes = 16 << 20
 	// MaxBatchBytes limits a batch of several commands.
 	MaxBatchBytes = 512 << 10
@@ -41,11 +42,12 @@ type Call struct {
 	done   chan struct{}
 	result state.Result
 	err    error
-	// The ticks at which it was sent to a leader for the first and the last time, and how often.
+	// The ticks at which the command was first and last sent to a leader, and the number of
+	// attempts.
 	firstSent, lastSent uint64
 	tries               int
 	queued              bool
-	// skipped: its result may be in entries that this observer has not seen.
+	// skipped means that the result may be in entries that this observer has skipped.
 	skipped bool
 }
 
@@ -61,19 +63,19 @@ type Pending struct {
 	waiting waiting
 	window  Window
 	calls   map[uint64]*Call // those that were sent, by sequence number
-	// abandoned calls were sent, and are never sent again. They fill the window until they have a
-	// result or count as lost.
+	// abandoned holds the calls that were sent, and whose callers have given up. They are never
+	// sent again, but count against the window until they have a result or count as lost.
 	abandoned map[uint64]*Call
 	low       uint64  // the lowest sequence number in calls
-	next      uint64  // that of the next call
+	next      uint64  // the sequence number of the next call
 	queue     []*Call // calls to send again, by sequence number
 	batch     []*Call // reused by NextBatch
 	closed    error
 
 	answered time.Time // of the last result
-	tick     uint64    // the latest that is known
-	// latency is the recent time until a result, in ticks; follows slow ones at once and fast ones
-	// slowly.
+	tick     uint64    // the latest known tick
+	// latency is the recent time until a result, in ticks. It rises at once after a slow result,
+	// and falls gradually after fast results.
 	latency uint64
 	silence silence
 }
@@ -104,7 +106,7 @@ func (c *Call) fail(err error) {
 	close(c.done)
 }
 
-// number takes a call out of the waiting ones, to be sent. mu is held.
+// number removes a call from the waiting calls, and assigns its sequence number. mu is held.
 func (p *Pending) number(c *Call, now time.Time) {
 	p.waiting.queueOf(c).Take(&c.item, now)
 	p.waiting.totals.Sent++
@@ -128,7 +130,8 @@ func (p *Pending) remove(c *Call) {
 	}
 }
 
-// Abandon forgets a canceled call, and returns whether it was ever sent. If not, it never will be.
+// Abandon forgets a canceled call, and returns whether it was ever sent. A call that was not sent
+// never will be.
 func (p *Pending) Abandon(c *Call) (sent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -234,14 +237,14 @@ func (p *Pending) Queued() int {
 	return len(p.queue)
 }
 
-// Retry queues everything again that was sent until the given tick.
+// Retry queues all calls again that were sent up to the given tick.
 func (p *Pending) Retry(until uint64) {
 	p.requeue(func(c *Call) bool { return c.lastSent <= until })
 }
 
-// RetryOverdue queues again what should have a result by now: after a second and twice the recent
-// latency, and twice as long after each further attempt, so that a slow cluster does not get even
-// more to do.
+// RetryOverdue queues the calls again that should have a result by now. The first retry comes after
+// one second plus twice the recent latency. The wait doubles with each further attempt, so that
+// retries do not add load to a slow cluster.
 func (p *Pending) RetryOverdue(now uint64) {
 	p.mu.Lock()
 	p.tick = now
@@ -284,7 +287,7 @@ func (p *Pending) IsWaiting() bool {
 	return p.proposer == 0 || len(p.calls)+p.waiting.len() > 0
 }
 
-// Close fails all calls, and all later ones.
+// Close fails all pending and future calls.
 func (p *Pending) Close(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 // RegistrationDue reports whether the node must send its registration now, with this incarnation.
-// That is so once a second until it is registered.
+// The registration is due once per second until it succeeds.
 func (p *Pending) RegistrationDue(tick uint64) (incarnation uint64, due bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -39,7 +39,7 @@ func (p *Pending) IsRegistered() bool {
 	return p.proposer != 0
 }
 
-// SetRegistration takes the result of a registration.
+// SetRegistration processes the result of a registration.
 func (p *Pending) SetRegistration(r *statepb.Registration, result *statepb.Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,9 +76,9 @@ func (p *Pending) MarkSkipped() {
 	}
 }
 
-// ReplaceRegistration gives an observer another proposer, 0 for none. The former one was removed
-// with its results (S8): calls whose result the observer would have seen are sent again, the others
-// fail with ErrUnknown.
+// ReplaceRegistration gives an observer a new proposer ID, or 0 for none. The former proposer was
+// removed together with its results (S8). A call is sent again if the observer would have seen its
+// result. All other calls that were sent fail with ErrUnknown.
 func (p *Pending) ReplaceRegistration(proposer, tick uint64) {
 	p.mu.Lock()
 	p.proposer = proposer

@@ -11,12 +11,14 @@ import (
 )
 
 const (
-	// maxWaiting limits the calls in each of a node's two queues, and maxCallBytes the commands that
-	// wait for the window or are in it. Beyond them calls fail with ErrOverloaded.
+	// maxWaiting limits the calls in each of a node's two queues, and maxCallBytes limits the size
+	// of the commands that are waiting or in flight. Beyond these limits, calls fail with
+	// ErrOverloaded.
 	maxWaiting   = 8192
 	maxCallBytes = 64 << 20
-	// maxNumbers limits the range of sequence numbers in use. The range in which the state machine
-	// recognises repeated commands (S8) is not smaller. Only urgent calls get the last reservedNumbers.
+	// maxNumbers limits the range of sequence numbers in use. The state machine recognises repeated
+	// commands in a range that is at least as large (S8). Only urgent calls get the last
+	// reservedNumbers.
 	maxNumbers      = 8192
 	reservedNumbers = 2048
 )
@@ -27,8 +29,8 @@ type Class uint8
 const (
 	// Data commands change keys and events. They wait for the window.
 	Data Class = iota
-	// Control commands change sessions, locks, groups and the cluster. Small ones are urgent: they
-	// pass all others, and need no room in the window.
+	// Control commands change sessions, locks, groups and the cluster. Small control commands are
+	// urgent: they overtake all other commands, and need no room in the window.
 	Control
 	// Release commands are urgent, and never refused. They give something up, or keep a session.
 	Release
@@ -45,7 +47,7 @@ func ClassOf(cmd *statepb.Command) Class {
 	return Control
 }
 
-// share names the calls that wait behind each other. Urgent calls have the zero share.
+// share identifies a group of calls that wait in one line. Urgent calls have the zero share.
 type share struct {
 	client string
 	class  Class
@@ -72,9 +74,10 @@ func (w *waiting) queueOf(c *Call) *fair.Queue[share, *Call] {
 var errFull = fmt.Errorf("%w: too many writes wait on this node (limits: %d, %d MiB)",
 	outcome.ErrOverloaded, maxWaiting, maxCallBytes>>20)
 
-// Add queues a command for a client. It makes no copy: the command is read until the call is done or
-// abandoned. The call fails with outcome.ErrTooLarge, with the error of Close, or with
-// outcome.ErrOverloaded if the queue is or becomes full while its client has most in it.
+// Add queues a command for a client. It does not copy the command, and may read it until the call
+// is done or abandoned. The call fails with outcome.ErrTooLarge, with the error of Close, or with
+// outcome.ErrOverloaded if the queue is or becomes full while this client has the largest share of
+// it.
 func (p *Pending) Add(command Command, class Class, client string) *Call {
 	size := command.SizeVT()
 	large := size > SmallBytes
@@ -163,7 +166,8 @@ func (p *Pending) Stats() kithtype.WriteQueue {
 	return s
 }
 
-// IsOverloaded reports whether the queue has not been empty for a time, although results arrive.
+// IsOverloaded reports whether the queue has not been empty for the given period, although results
+// keep arriving.
 func (p *Pending) IsOverloaded(period time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,31 +12,35 @@ const (
 	minWindow     = 16 << 10
 	initialWindow = 64 << 10
 	maxWindow     = 32 << 20
-	// A window can always grow to nearWindow, and beyond that to maxRate times the latency without a
-	// queue. Where the processors are the limit, the target time alone would allow much more.
+	// A window can always grow to nearWindow. It can grow further, up to maxRate times the latency
+	// without a queue. If the processors are the bottleneck, the target time alone would allow a
+	// much larger window.
 	nearWindow = 2 << 20
 	maxRate    = 192 << 20 // bytes per second
-	// maxGrowth is how many times a window can be larger than what it has ever carried.
+	// maxGrowth limits a window to this multiple of the bytes that have actually been in flight.
 	maxGrowth = 4
-	// After drainRounds rounds with a full window, one uses a quarter of it. That shows whether the
-	// latency without a queue has changed, and costs a fiftieth of the throughput.
+	// After drainRounds rounds with a full window, the next round uses only a quarter of the
+	// window. That shows whether the latency without a queue has changed, and costs a fiftieth of
+	// the throughput.
 	drainRounds = 32
 	// slack is the queueing that is always allowed. It hides the jitter of a fast cluster.
 	slack = 25 * time.Millisecond
-	// syncsInLine is for how many fsyncs of others a command may wait in a busy cluster, however little
-	// is in flight: one at each step from its node to the leader, to a follower, and back.
-	// Up to plainSyncBytes, the time of an fsync hardly depends on its size.
+	// syncsInLine is how many fsyncs of other commands a command may have to wait for in a busy
+	// cluster, even with little in flight. There is one at each step from its node to the leader,
+	// to a follower, and back. Up to plainSyncBytes, the time of an fsync hardly depends on its
+	// size.
 	syncsInLine    = 5
 	plainSyncBytes = 128 << 10
 )
 
-// Window limits the bytes in flight to those that are committed within a target time: one and a half
-// times the latency without a queue, plus a few fsyncs and slack. That keeps links and disks busy at
-// any distance, and a command that passes the waiting ones finds little in front of it.
+// Window limits the bytes in flight to what the cluster can commit within a target time: one and a
+// half times the latency without a queue, plus a few fsyncs and slack. That keeps links and disks
+// busy at any distance, and an urgent command that overtakes the queue has little data ahead of it.
 //
-// Each result shows a rate, and the window grows at once to what that rate carries in the target
-// time. It shrinks only after a whole round trip in which every result was late. If the cluster itself
-// has become slower, the window shrinks to its minimum, measures the new latency there, and grows again.
+// Each result gives a measurement of the throughput. The window grows at once to the bytes that
+// this throughput delivers in the target time. It shrinks only after a whole round trip in which
+// every result was late. If the cluster itself has become slower, the window shrinks to its
+// minimum, measures the new latency there, and grows again.
 //
 // The zero value is ready for use. It is not safe for concurrent use.
 type Window struct {
@@ -50,7 +54,7 @@ type Window struct {
 	fullRounds   int
 }
 
-// round lasts until something that was sent during it has its result.
+// round is one round trip. It ends when an item that was sent during the round has its result.
 type round struct {
 	number  uint64
 	fastest time.Duration // 0 before the first result
@@ -69,7 +73,8 @@ type Flight struct {
 
 func (w *Window) size() int { return cmp.Or(w.limit, initialWindow) }
 
-// hasRoom rounds the window to whole items. An item of any size fits beside few bytes.
+// hasRoom reports whether an item fits, with the window rounded to whole items. If few bytes are in
+// flight, an item of any size fits.
 func (w *Window) hasRoom(size int) bool {
 	limit := w.size()
 	if w.fullRounds == drainRounds {
@@ -78,13 +83,13 @@ func (w *Window) hasRoom(size int) bool {
 	return w.bytes+min(size, w.bytes)/2 < limit
 }
 
-// Admits reports whether an item may be sent now. Small ones have a reserve.
+// Admits reports whether an item may be sent now. Small items have some extra room.
 func (w *Window) Admits(size int) bool {
 	return w.hasRoom(size) || size <= SmallBytes && w.small < minWindow
 }
 
-// Portion returns how many bytes to send in one piece. If the whole window were one, only one link
-// or disk on its way would work at a time.
+// Portion returns how many bytes to send in one piece. If the whole window were sent as one piece,
+// only one link or disk along its path would be busy at a time.
 func (w *Window) Portion() int { return max(w.size()/4, minWindow) }
 
 // Send counts an item until Done or Forget is called for it.
@@ -108,9 +113,11 @@ func (w *Window) Forget(f Flight) {
 	}
 }
 
-// Synced takes the time in which this node has stored so many bytes. It estimates the time of a
-// write that no smaller window would shorten: a plain one, or a single item. A larger write only
-// bounds that time from both sides, or a large window would justify itself.
+// Synced records how long this node took to store the given number of bytes. From that, it
+// estimates the time of a write that a smaller window could not shorten: a write of up to
+// plainSyncBytes, or of a single item. A larger write gives only an upper and a lower bound for
+// that time. Otherwise a large window would cause slow writes, and these would justify the large
+// window.
 func (w *Window) Synced(bytes int64, took time.Duration) {
 	least := int64(max(plainSyncBytes, w.item))
 	share := time.Duration(float64(took) * float64(least) / float64(max(bytes, least)))
@@ -132,7 +139,7 @@ func (w *Window) Done(f Flight, now time.Time) {
 	}
 
 	// If the cluster slows down within the target, no result is late, and w.base stays too low. The
-	// disk and a drained queue still show it.
+	// fsync time and the latency of a drained queue still reveal the slowdown.
 	sync := min(w.syncs[0], w.syncs[1])
 	base := max(w.base, sync-slack)
 	target := base + base/2 + syncsInLine*sync + slack

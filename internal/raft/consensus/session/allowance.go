@@ -13,33 +13,36 @@ import (
 type Drag struct {
 	Node, Zone string
 	Leads      bool
-	// Delay is its scheduling delay, Slowness its lasting timeouts.Slowness, and Sync the time of its
-	// latest fsyncs.
+	// Delay is the node's scheduling delay. Slowness is its timeouts.Slowness without short peaks.
+	// Sync is how long its latest fsyncs took.
 	Delay, Slowness, Sync time.Duration
-	// Second is the Allowance.Second that it reports. A learner hears only the leader, and relies on this.
+	// Second is the Allowance.Second that the node reports. A learner hears only the leader, and so
+	// relies on the leader's value.
 	Second time.Duration
 }
 
 // Allowance has the delays that a node's session must outlast (S22). The zero value has none.
 type Allowance struct {
-	// Voters is the highest scheduling delay of the voters that count. Second is the second highest in
-	// their majority: each round of an election waits for two voters.
+	// Voters is the highest scheduling delay among the voters that count (see [Allow]). Second is
+	// the second highest delay in their majority. It matters because each round of an election
+	// waits for two voters.
 	Voters, Second time.Duration
-	// Slowness is the highest of those voters and this node.
+	// Slowness is the highest Drag.Slowness among those voters and this node.
 	Slowness time.Duration
-	// Cause has the largest share of these, or of this node's own delay.
+	// Cause names the node that contributes most to these delays, which may be this node.
 	Cause Cause
 }
 
 // Cause names a node for which sessions stretch, and says why. The zero value is an unknown cause.
 type Cause struct{ Node, Why string }
 
-// Allow returns the allowance of a node, given the number of voters and those that it hears, including itself
-// if it votes. It reorders heard.
+// Allow returns the allowance of a node. voters is the number of voters, and heard describes the
+// voters that the node hears, including itself if it votes. Allow reorders heard.
 //
-// The voters that count are the leader, and the fastest majority after the worst further failure. That
-// majority ends with the slowest of three voters, the second slowest of five, or the slowest if one is down
-// or two can fail with their zone.
+// The voters that count are the leader, and the fastest majority that would remain after the worst
+// further failure. With three voters, that majority includes the slowest voter. With five, it
+// includes the second slowest. It includes the slowest of five if one voter is down, or if two
+// voters can fail together with their zone.
 func Allow(own Drag, heard []Drag, voters int) Allowance {
 	byDelay := func(a, b Drag) int { return cmp.Compare(a.Delay, b.Delay) }
 	bySlowness := func(a, b Drag) int { return cmp.Compare(a.Slowness, b.Slowness) }
@@ -69,7 +72,8 @@ func Allow(own Drag, heard []Drag, voters int) Allowance {
 	}
 }
 
-// failTogether returns the most voters in a zone whose loss leaves a majority, and at least 1.
+// failTogether returns how many voters can fail together: the size of the largest zone whose loss
+// leaves a majority, and at least 1.
 func failTogether(heard []Drag, voters int) int {
 	most := 1
 	for _, d := range heard {
@@ -86,8 +90,8 @@ func failTogether(heard []Drag, voters int) int {
 	return most
 }
 
-// blame finds the largest share of an allowance. Scheduling delays are also a part of the measured fsyncs and
-// rounds.
+// blame finds the largest contribution to an allowance. It subtracts the scheduling delays from the
+// measured fsyncs and round trips, which include them.
 func blame(latest, slowest, leader Drag) Cause {
 	delays := timeouts.Slowness(late.RaftRound*latest.Delay, 0)
 	disk := min(slowest.Slowness, timeouts.Slowness(0, max(0, slowest.Sync-late.RaftRound*slowest.Delay)))
@@ -102,8 +106,9 @@ func blame(latest, slowest, leader Drag) Cause {
 	return Cause{leader.Node, "it leads, and its links to a majority are slow"}
 }
 
-// Reason remembers why a session is stretched. A load leaves slow rounds and fsyncs in the measurements for a
-// while, so a cause gives way only to a greater one, or after a calm time. The zero value knows none.
+// Reason remembers why a session is stretched. After a load has ended, the measurements still show
+// slow round trips and fsyncs for a while. So a cause is replaced only by a larger cause, or after
+// timeouts.Calm. The zero value has no cause.
 type Reason struct {
 	Cause
 	need, at time.Duration

@@ -14,21 +14,22 @@ import (
 // ClockError is how wrong the rate of a clock may be: ρ in the safety rules (S11).
 const ClockError = 0.01
 
-// Longest returns the time that any clock must count so that ttl has passed.
+// Longest returns how long to wait by any clock to be sure that ttl has really passed.
 func Longest(ttl time.Duration) time.Duration {
 	return ttl + time.Duration(float64(ttl)*ClockError)
 }
 
-// Shortest returns the time that any clock may count before ttl has passed.
+// Shortest returns the time that any clock can count while it is certain that ttl has not really
+// passed yet.
 func Shortest(ttl time.Duration) time.Duration {
 	return ttl - time.Duration(float64(ttl)*ClockError)
 }
 
 // Leases are the deadlines of all sessions, which only the leader keeps (S11). They are not in the
-// log: a new leader gives every session its full time. The zero value has none. They are not safe for
-// concurrent use.
+// log: a new leader gives every session its full TTL. The zero value has none. They are not safe
+// for concurrent use.
 type Leases struct {
-	// Grace is that of the holders. Only a deliberate bug uses it.
+	// Grace is the holders' grace period. Only a mutation (a deliberate bug for tests) uses it.
 	Grace time.Duration
 
 	sessions map[uint64]*lease
@@ -40,7 +41,8 @@ type Leases struct {
 }
 
 type lease struct {
-	// ttl is the one with which this leader has found the session, asked that of the last Request.
+	// ttl is the session's TTL when this leader began to track it. asked is the TTL in the last
+	// Request.
 	ttl, asked time.Duration
 	// deadline is TTL(1+ρ) after the leader received the latest renewal that it has confirmed, or
 	// later.
@@ -60,7 +62,8 @@ func (l *Leases) add(session uint64, ttl, deadline time.Duration) {
 	l.next = min(l.next, deadline)
 }
 
-// End has the next entry end a session. It returns false if that was done before.
+// End schedules a session to end with the next entry. It returns false if the end was already
+// scheduled.
 func (l *Leases) End(session uint64, why string) bool {
 	one := l.sessions[session]
 	if one == nil || one.ending {
@@ -123,7 +126,7 @@ func (l *Leases) Expire(now time.Duration) []uint64 {
 	return expired
 }
 
-// Extend adds a time in which the leader could not confirm renewals to all deadlines.
+// Extend postpones all deadlines by the time for which the leader could not confirm renewals.
 func (l *Leases) Extend(by time.Duration) {
 	for _, one := range l.sessions {
 		one.extra += by
@@ -133,7 +136,7 @@ func (l *Leases) Extend(by time.Duration) {
 // Ending returns the sessions that the next entry must end. The result is read-only.
 func (l *Leases) Ending() []uint64 { return l.ending }
 
-// Proposed records that an entry has the result of Ending.
+// Proposed records that an entry now contains the sessions that Ending returned.
 func (l *Leases) Proposed() { l.ending = nil }
 
 // Cause returns why this leader ends a session, "" if it does not.
@@ -153,7 +156,7 @@ func (l *Leases) Deadline(session uint64) time.Duration {
 }
 
 // Renew extends leases, and returns the answers to the requests. A majority must have confirmed the
-// leader after it received them.
+// leader's leadership after the requests arrived.
 func (l *Leases) Renew(m *state.Machine, received time.Duration, requests []Request) []Renewal {
 	var confirmed []Renewal
 	for _, n := range requests {
@@ -176,7 +179,8 @@ func (l *Leases) Renew(m *state.Machine, received time.Duration, requests []Requ
 	return confirmed
 }
 
-// answerAge returns the answer to a question that the leader has received at the given time.
+// answerAge answers a request for the age of the last renewal. The leader received the request at
+// the given time.
 func (l *lease) answerAge(question Renewal, received time.Duration) Renewal {
 	age := max(0, received+Longest(l.ttl)-l.deadline)
 	micros := (age + time.Microsecond - 1) / time.Microsecond // rounded up

@@ -34,10 +34,11 @@ type Host interface {
 	Progress() Progress
 	// Problem says what keeps the node from working, "" if nothing is known.
 	Problem() string
-	// Lateness is Problem for a program that keeps its processors busy.
+	// Lateness is like Problem, but describes a program that keeps its processors busy.
 	Lateness() string
 
-	// Go runs fn in a goroutine that the replica waits for, or returns false if that is closed.
+	// Go runs fn in a goroutine that the replica waits for, or returns false if the replica is
+	// closed.
 	Go(fn func()) bool
 	// Wait blocks until ready delivers, or ctx or the replica ends.
 	Wait(ctx context.Context, ready <-chan struct{}) error
@@ -52,7 +53,7 @@ type Progress struct {
 	Condition condition.Condition
 	// BehindWrites says that renewals travel behind overdue writes.
 	BehindWrites bool
-	// Lag is how far a sound node may be behind the commit.
+	// Lag is how far a healthy node may be behind the commit.
 	Lag       time.Duration
 	Allowance Allowance
 }
@@ -60,13 +61,15 @@ type Progress struct {
 // Config describes the sessions of a node.
 type Config struct {
 	Self uint64 // the node's ID
-	// TTL is that of the node's own session. The node gives the session up Grace earlier.
+	// TTL is the TTL of the node's own session. The node gives up the session Grace before the TTL
+	// ends.
 	TTL, Grace time.Duration
 	// LongestTTL limits the TTL of that session when it stretches. 0 means a fixed TTL.
 	LongestTTL time.Duration
 	Election   time.Duration // the configured election timeout
 	Late       *late.Meter   // may be nil
-	// Clock returns the time since any moment, including suspend.
+	// Clock returns the time since an arbitrary fixed moment, including the time for which the
+	// machine was suspended.
 	Clock    func() time.Duration
 	Log      *slog.Logger
 	Timeline *timeline.Log // may be nil
@@ -79,7 +82,7 @@ type Manager struct {
 	cfg      Config
 	host     Host
 	renewals pendingRenewals
-	renewer  atomic.Pointer[renewer] // of own
+	renewer  atomic.Pointer[renewer] // renews the node's own session
 
 	// opening is a mutex, held while the node's own session is opened: it contains a token while
 	// unlocked.
@@ -116,7 +119,7 @@ func (all *Manager) current() (own *Session, leaving bool) {
 	return own, leaving
 }
 
-// Ended ends the handles of sessions that the cluster has ended.
+// Ended ends the local handles of sessions that the cluster has ended.
 func (all *Manager) Ended(ended []uint64) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -152,7 +155,7 @@ func (all *Manager) hasSession(id uint64) (ok bool) {
 
 // Session returns this node's session and opens it if there is none. It blocks until then, or until
 // ctx or the replica ends. The errors are those of Propose, outcome.ErrClosed after EndSession, and
-// outcome.ErrSessionEnded if the new one has already ended.
+// outcome.ErrSessionEnded if the new session has already ended.
 func (all *Manager) Session(ctx context.Context) (*Session, error) {
 	if s, _ := all.current(); s != nil {
 		return s, nil
@@ -187,7 +190,8 @@ func (all *Manager) openSession(ctx context.Context) (*Session, error) {
 	s := all.newSession(id, ttl)
 	s.own, s.holder = true, leasectx.New(s.ctx, s.expire)
 	if s.renewed(requested, ttl); s.Left() < s.TTL/2 {
-		// The command has waited, and the leader counts only from its commit. Nothing is held yet.
+		// The command took a long time, but the leader counts the TTL only from its commit. The
+		// session holds nothing yet.
 		renewing, cancel := context.WithTimeout(ctx, s.TTL)
 		_ = s.Renew(renewing) // the deadline decides
 		cancel()
@@ -262,9 +266,9 @@ func (all *Manager) proposeSession(ctx context.Context, client string, ttl time.
 	return 0, all.host.Failed(err, outcome.NotDone)
 }
 
-// keepSession renews the node's own session until it ends. If it was lost, the node then ends it in
-// the cluster too, so that locks and ephemeral keys need not wait for the time-out, which each new
-// leader restarts.
+// keepSession renews the node's own session until it ends. If the node has lost the session, it
+// also ends the session in the cluster. Otherwise locks and ephemeral keys would wait for the
+// timeout, which each new leader restarts.
 func (all *Manager) keepSession(r *renewer) {
 	s := r.Session
 	defer close(s.ended)
@@ -284,8 +288,8 @@ func (all *Manager) keepSession(r *renewer) {
 // the client moves there.
 //
 // Only the client renews it, with [Session.Renew]. A session that existed already keeps its TTL and
-// the time since its last renewal. ClientSession blocks as Propose does, but not for a session that
-// this node's state has; since that may lag behind, the Context of the session may end soon.
+// the time since its last renewal. ClientSession blocks as Propose does, unless this node's state
+// already has the session. That state may lag behind, so the session's Context may end soon.
 //
 // Errors are those of Propose, outcome.ErrOverloaded if the cluster has too many sessions,
 // outcome.ErrSessionEnded if it ended before it could be used, and others for an invalid client ID

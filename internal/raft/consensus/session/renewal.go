@@ -15,14 +15,15 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// Renew asks the cluster to keep the session. It blocks until the leader has agreed, which it does
-// after a majority has confirmed it (S11), or until ctx, the session or the replica ends. The
-// cluster then keeps the session for its TTL from some moment during the call: the holder may rely
-// on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
-// 1 %.
+// Renew asks the cluster to keep the session. It blocks until the leader has agreed, or until ctx,
+// the session or the replica ends. The leader agrees only after a majority has confirmed its
+// leadership (S11). The cluster then keeps the session for its TTL from some moment during the
+// call: the holder may rely on it until TTL(1-ρ) - grace after a reading of its boot-time clock
+// before the call, with ρ = 1 %.
 //
-// It first waits while this node is hung or unfed, or is late with a grant or revocation for the session
-// (S21). Do not call it or Refresh for the node's own session, whose TTL may have changed.
+// Renew first waits while this node has the symptom condition.Hung or condition.Unfed, or is late
+// in applying a grant or revocation for the session (S21). Do not call Renew or Refresh for the
+// node's own session, whose TTL may have changed.
 //
 // Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
 // ErrClosed or ErrStateLost. Their outcome is Unknown if a leader was asked.
@@ -44,7 +45,7 @@ func (s *Session) Renew(ctx context.Context) error {
 	return nil
 }
 
-// confirmed takes the answer to a renewal.
+// confirmed processes the answer to a renewal.
 func (s *Session) confirmed(requested, ttl time.Duration, answer uint64) {
 	s.renewed(requested, ttl)
 	if !mutation.Bug(mutation.RenewWithoutGrant) {
@@ -52,7 +53,8 @@ func (s *Session) confirmed(requested, ttl time.Duration, answer uint64) {
 	}
 }
 
-// mayRenew reports whether this node does what others expect of the session's owner.
+// mayRenew reports whether this node works well enough to keep the session: its disk does not hang,
+// entries arrive, and it has applied the session's grants in time (S21).
 func (s *Session) mayRenew() bool {
 	p := s.all.host.Progress()
 	if p.Condition.Has(condition.Hung|condition.Unfed) && !mutation.Bug(mutation.RenewWithoutApplying) {
@@ -78,7 +80,8 @@ func (s *Session) Refresh(ctx context.Context) error {
 	return err
 }
 
-// ask repeats a request until the leader answers. Both are values of Renewal.Session.
+// ask repeats a request until the leader answers. The question and the answer are values of
+// Renewal.Session.
 func (s *Session) ask(ctx context.Context, question uint64) (answer uint64, err error) {
 	nonce, answered := s.all.renewals.add()
 	defer s.all.renewals.remove(nonce)
@@ -122,7 +125,7 @@ func (p *pendingRenewals) add() (uint64, <-chan uint64) {
 	return p.nonce, p.answers[p.nonce]
 }
 
-// next returns the nonce of a request for whose answer no goroutine waits.
+// next returns a nonce for a request whose answer no goroutine waits for.
 func (p *pendingRenewals) next() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -147,7 +150,7 @@ func (p *pendingRenewals) confirm(answers []Renewal) {
 	}
 }
 
-// Confirm takes the leader's answers. It may call the host's View.
+// Confirm processes the leader's answers. It may call the host's View.
 func (all *Manager) Confirm(answers []Renewal) {
 	if r := all.renewer.Load(); r != nil {
 		for _, answer := range answers {

@@ -5,8 +5,8 @@ import "time"
 // Renewal is a value in the frames that renew sessions, and in their answers.
 type Renewal struct {
 	Session uint64
-	// Nonce is different for each request of a node. The first one of a process is random, so that
-	// a confirmation for a former process is not mistaken for one of this process.
+	// Nonce is different for each request of a node. A process begins with a random nonce, so that
+	// a confirmation for a former process is not mistaken for a confirmation for this process.
 	Nonce uint64
 }
 
@@ -17,8 +17,8 @@ const (
 	ageFlag = 1 << 63
 	// grantFlag marks a confirmation that has the session's state.Machine.LastGrant.
 	grantFlag = 1 << 62
-	// ttlFlag marks a value that adds to the request before it: its TTL in milliseconds, and its Term
-	// in place of the nonce.
+	// ttlFlag marks a value that extends the preceding request. The value carries the request's TTL
+	// in milliseconds, and its Term in place of the nonce.
 	ttlFlag = 1 << 61
 )
 
@@ -26,9 +26,10 @@ const (
 // state.StretchFeature, and are for a node's own session.
 type Request struct {
 	Renewal
-	// TTL is how long the renewal is to hold; 0: the TTL with which the leader has found the session.
+	// TTL is how long the renewal should last. 0 means the TTL that the session had when the leader
+	// began to track it.
 	TTL time.Duration
-	// Term is one in which the sender still was after it had read its clock, or 0.
+	// Term is a term that the sender was still in after it had read its clock, or 0.
 	Term uint64
 }
 

@@ -23,7 +23,8 @@ import (
 type Session struct {
 	// ID is the revision at which the session was opened.
 	ID uint64
-	// TTL is the one with which it was opened. That of a node's own session can change.
+	// TTL is the TTL with which the session was opened. The TTL of a node's own session can change
+	// later.
 	TTL time.Duration
 
 	all    *Manager
@@ -49,11 +50,12 @@ func (all *Manager) newSession(id uint64, ttl time.Duration) *Session {
 }
 
 // Context ends with outcome.ErrSessionEnded as its cause as soon as the node's own session may have
-// ended, and with outcome.ErrClosed when the replica is closed. Its Err and Done look at the clock.
+// ended, and with outcome.ErrClosed when the replica is closed. Its methods Err and Done check the
+// clock.
 //
-// The context of a client's session ends when this node has applied its end, or after
-// [Session.End]: other nodes may renew it, so its end is not this node's decision. Holders use
-// [Session.Left].
+// The context of a client's session ends when this node has applied the end of the session, or
+// after [Session.End]: other nodes may renew the session, so this node cannot decide that it has
+// expired. Holders use [Session.Left].
 func (s *Session) Context() context.Context { return s.holder }
 
 // renewed moves the holder's deadline after a renewal that was requested at the given time (S11).
@@ -65,7 +67,7 @@ func (s *Session) renewed(requested, ttl time.Duration) {
 }
 
 // grace returns how long before the end of a TTL the holder gives up. The holders of a stretched
-// session are likely to be late, so they get an eighth of the added time, too.
+// session are likely to be late, so their grace period also grows, by an eighth of the added time.
 func (s *Session) grace(ttl time.Duration) time.Duration {
 	if !s.own {
 		return s.all.cfg.Grace
@@ -73,8 +75,9 @@ func (s *Session) grace(ttl time.Duration) time.Duration {
 	return s.all.cfg.Grace + (ttl-s.all.cfg.TTL)/8
 }
 
-// Left returns how long the cluster keeps the session at least, unless it is ended on purpose. It
-// counts the calls of Renew and Refresh on this node, and is not positive before the first one.
+// Left returns the minimum time for which the cluster will keep the session, unless the session is
+// ended on purpose. The result is based on the calls of Renew and Refresh on this node, and is not
+// positive before the first such call.
 func (s *Session) Left() time.Duration {
 	now := s.all.cfg.Clock() // first; see untilDeadline
 	until := time.Duration(s.until.Load())
@@ -84,8 +87,8 @@ func (s *Session) Left() time.Duration {
 	return until + s.all.cfg.Grace - now
 }
 
-// maxSleep returns the longest time between two looks at the clock. Timers do not run while the
-// machine is suspended, so it is less than the grace.
+// maxSleep returns the longest time between two checks of the clock. Timers do not run while the
+// machine is suspended, so the result is less than the grace period.
 func (s *Session) maxSleep() time.Duration {
 	return min(max(s.all.cfg.Grace/2, time.Millisecond), 250*time.Millisecond)
 }
@@ -113,7 +116,8 @@ func (s *Session) expire() {
 	s.cancel(err)
 }
 
-// endAtDeadline calls expire for holders that only wait, and reports a session that has expired.
+// endAtDeadline calls expire at the deadline, for holders that only wait and never check the clock.
+// It also reports a session that has expired.
 func (s *Session) endAtDeadline() {
 	for s.expire(); s.ctx.Err() == nil; s.expire() {
 		wakeup.Sleep(s.ctx, min(s.untilDeadline(), s.maxSleep()))
@@ -131,8 +135,9 @@ func (s *Session) endAtDeadline() {
 	})
 }
 
-// End ends the session: first its Context, then what belongs to it. It blocks as Propose does and
-// returns its errors. After an error the session times out. Ending a session twice is no error.
+// End ends the session: first its Context, then its locks and ephemeral keys. It blocks as Propose
+// does and returns its errors. After an error the session times out. Ending a session twice is not
+// an error.
 func (s *Session) End(ctx context.Context) error {
 	s.cancel(outcome.ErrSessionEnded)
 	_, err := s.all.host.Propose(ctx, &statepb.Command{Op: &statepb.Command_EndSession{EndSession: &statepb.EndSession{Session: s.ID}}})

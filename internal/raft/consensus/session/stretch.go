@@ -8,12 +8,13 @@ import (
 )
 
 // stretch decides the TTL of a node's own session (S11). A new leader knows only the committed TTL.
-// So a renewal asks for no more than is committed, and the committed TTL gets shorter only when no
-// renewal can still hold for longer. Times are of the replica's clock.
+// So a renewal never asks for more than the committed TTL, and the committed TTL is shortened only
+// after all longer renewals have expired. All times use the replica's clock.
 type stretch struct {
 	// wanted is the TTL that the node needs, or has needed until neededAt.
 	wanted, neededAt time.Duration
-	// allowed is a TTL that every later leader grants, whatever becomes of a change in progress.
+	// allowed is a TTL that every later leader grants, whether or not a pending change is
+	// committed.
 	allowed time.Duration
 	// committed is the TTL in the log, 0 while that is unknown.
 	committed time.Duration
@@ -27,7 +28,8 @@ func newStretch(ttl, now time.Duration) stretch {
 	return stretch{wanted: ttl, neededAt: now, allowed: ttl, committed: ttl, promised: now + ttl}
 }
 
-// fit doubles a TTL until it covers a need, or is the longest. Few values mean few changes.
+// fit doubles ttl until it reaches need or longest. Doubling allows only a few values, so the TTL
+// rarely changes.
 func fit(ttl, need, longest time.Duration) time.Duration {
 	for ttl < min(need, longest) {
 		ttl = min(2*ttl, longest)
@@ -35,7 +37,8 @@ func fit(ttl, need, longest time.Duration) time.Duration {
 	return ttl
 }
 
-// need takes the TTL that fits at present. A shorter one counts only after a calm time.
+// need records the TTL that the node currently needs. A shorter TTL takes effect only after
+// timeouts.Calm.
 func (s *stretch) need(ttl, now time.Duration) {
 	if ttl >= s.wanted || now-s.neededAt >= timeouts.Calm {
 		s.wanted, s.neededAt = ttl, now
@@ -62,7 +65,7 @@ func (s *stretch) beginChange(now time.Duration) time.Duration {
 	return s.wanted
 }
 
-// endChange takes the TTL that was committed, or 0 after a failure.
+// endChange records the TTL that was committed, or 0 after a failure.
 func (s *stretch) endChange(committed time.Duration) {
 	s.changing, s.committed, s.allowed = false, committed, max(s.allowed, committed)
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/kith-go/kith/internal/raft/wal"
 )
 
-// maxWaitingBytes is the size of the next batch from which a store is full.
+// maxWaitingBytes is the size of the next batch at which a store counts as full.
 const maxWaitingBytes = 16 << 20
 
 // Batch is the changes that go to the disk together.
 type Batch struct {
-	// Messages have waited for this batch; see [Store.Hold].
+	// Messages are the messages that wait for this batch; see [Store.Hold].
 	Messages []*pb.Message
 	// Bytes is the [Size] of the entries.
 	Bytes int64
 	// SyncTime is how long Write took to append and fsync. It is 0 without an fsync, and after a
-	// shortage, which says nothing about the speed of the disk.
+	// shortage of disk space or another resource, which says nothing about the speed of the disk.
 	SyncTime time.Duration
 
 	// These are written in this order.
@@ -31,7 +31,7 @@ type Batch struct {
 	compact *position
 
 	sync       bool
-	confChange uint64 // the index of the first one that hard commits, 0 if there is none
+	confChange uint64 // the first configuration change that hard commits, or 0
 }
 
 type position struct{ index, term uint64 }
@@ -42,7 +42,7 @@ type reset struct {
 	hard wal.State
 }
 
-// pending returns the batch that takes new changes.
+// pending returns the batch that collects new changes.
 func (s *Store) pending() *Batch {
 	if s.next == nil {
 		s.next = new(Batch)
@@ -50,11 +50,11 @@ func (s *Store) pending() *Batch {
 	return s.next
 }
 
-// Append adds entries, which replace those from the first one's index on, and takes a new hard state
-// unless that is nil. It keeps the entries.
+// Append adds entries, which replace all existing entries from the first new index on. If hard is
+// not nil, it becomes the hard state. Append retains the entries.
 //
-// A new commit index alone begins no batch, because it can be learned again after a crash. That of
-// a configuration change is fsynced (S5).
+// A new commit index alone does not begin a batch, because the node can learn it again after a
+// crash. The exception is the commit of a configuration change, which is fsynced (S5).
 func (s *Store) Append(hard *pb.HardState, entries []*pb.Entry) {
 	_ = s.memory.Append(entries) // never fails
 	before := s.hard
@@ -88,7 +88,7 @@ func (b *Batch) add(entries []*pb.Entry) {
 	b.Bytes += Size(entries...)
 }
 
-// SaveCommit begins a batch if the commit index is in none yet (S4).
+// SaveCommit begins a batch if no batch contains the current commit index yet (S4).
 func (s *Store) SaveCommit() {
 	if !s.InMemory() && s.hard != s.taken {
 		s.pending()
@@ -110,11 +110,11 @@ func (s *Store) Reset(index, term uint64) error {
 	return nil
 }
 
-// Compact drops the entries up to an index from the disk, where a snapshot must have them.
+// Compact drops the entries up to an index from the disk. A snapshot on disk must cover them.
 func (s *Store) Compact(index, term uint64) { s.pending().compact = &position{index, term} }
 
-// Hold adds a message to the batch after which all entries, the term and the vote are on disk. It
-// returns false, and does nothing, if they are there already.
+// Hold makes a message wait for the batch that puts all current entries, the term and the vote on
+// disk. If these are already on disk, it does nothing and returns false.
 func (s *Store) Hold(msg *pb.Message) bool {
 	b := s.lastToSync()
 	if b != nil {
@@ -142,7 +142,8 @@ func (s *Store) IsDurable(index uint64) bool {
 }
 
 // UsableCommit returns the index up to which the member may apply the log, and tell others that it
-// is committed. It stays before a configuration change until the commit of that is on disk (S5).
+// is committed. The result stays below a configuration change until the commit of that change is on
+// disk (S5).
 func (s *Store) UsableCommit() uint64 {
 	for _, b := range [...]*Batch{s.current, s.next} {
 		if b != nil && b.confChange != 0 && !mutation.Bug(mutation.ChangeBeforeSync) {
@@ -155,7 +156,8 @@ func (s *Store) UsableCommit() uint64 {
 // IsFull reports whether so many bytes wait for the disk that a leader must add no more.
 func (s *Store) IsFull() bool { return s.next != nil && s.next.Bytes >= maxWaitingBytes }
 
-// Next returns the batch to write, or nil if there is none or Done was not called for the last one.
+// Next returns the next batch to write. It returns nil if there is none, or if Done has not been
+// called for the previous batch.
 func (s *Store) Next() *Batch {
 	if s.current != nil || s.next == nil {
 		return nil

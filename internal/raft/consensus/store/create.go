@@ -28,7 +28,8 @@ type Stored struct {
 	State   wal.State
 }
 
-// Write creates a directory of snapshots and one for the log, durably. Neither must exist.
+// Write creates a directory of snapshots and one for the log, durably. Neither directory may exist
+// yet.
 func (s Stored) Write(fs disk.FS, snapshots, logPath string, log *slog.Logger) error {
 	snaps, err := snapshot.OpenStore(fs, snapshots)
 	if err != nil {

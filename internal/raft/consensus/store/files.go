@@ -20,8 +20,8 @@ const (
 	// divergedFile is written when the leader contradicts this node's state, with the same effect
 	// (S3).
 	divergedFile = "diverged"
-	// memberFile shows that the directory has had a log. It is written before other nodes hear of
-	// anything in that log.
+	// memberFile shows that the directory has had a log. It is written before this node tells other
+	// nodes about anything in that log.
 	memberFile = "member"
 
 	logDir, snapshotDir = "log", "snapshots"

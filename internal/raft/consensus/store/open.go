@@ -23,9 +23,9 @@ const (
 	initialTerm  = 1
 )
 
-// Open returns a store, and the state of its newest snapshot or else the initial one. It blocks while
-// it reads them. Damaged or lost state is outcome.ErrStateLost. The end of ctx ends all waiting for
-// room on the disk, also that of later writes.
+// Open returns a store, and the state in its newest snapshot, or the initial state if there is no
+// snapshot. It blocks while it reads the files. The error for damaged or lost state is
+// outcome.ErrStateLost. When ctx ends, Open and all later writes stop waiting for disk space.
 func Open(ctx context.Context, cfg Config) (*Store, *state.Machine, error) {
 	machine, err := state.Bootstrap(cfg.Cluster, initialIndex, initialTerm)
 	if err != nil {

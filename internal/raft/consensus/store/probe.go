@@ -13,8 +13,8 @@ import (
 // SlowSync is the time above which [Store.Stats] counts an fsync as slow.
 const SlowSync = wal.SlowSync
 
-// probeFile exists during a probe, and after a crash until the next one. The log ignores it, because
-// its name has no number.
+// probeFile exists during a probe, and after a crash until the next probe. The log ignores it,
+// because its name has no number.
 const probeFile = "probe.wal"
 
 // ProbeSync returns how long a small write and its fsync take beside the log of the state directory

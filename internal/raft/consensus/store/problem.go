@@ -32,15 +32,16 @@ func (p *Problem) Set(format string, args ...any) {
 func (p *Problem) Clear() { p.text.Store(nil) }
 
 const (
-	// What failed temporarily is retried after a short pause quickRetries times, then after a long
-	// one: if another program keeps the disk full, there is room for milliseconds only.
+	// After a temporary failure, the store retries quickRetries times with a short pause, and then
+	// with a long pause. The pause is short at first because another program that keeps filling the
+	// disk leaves free space only for milliseconds.
 	quickPause   = 5 * time.Millisecond
 	quickRetries = 100
 	longPause    = 250 * time.Millisecond
 )
 
 // waitForDisk is called by the log when it cannot write for the time being. It returns true if the
-// log shall try again, and false if the context ends. While the store opens it gives up after
+// log should try again, and false if the context ends. While the store opens it gives up after
 // quickRetries: the caller of Open tries again.
 func (s *Store) waitForDisk(err error) bool {
 	if s.retries == 0 {

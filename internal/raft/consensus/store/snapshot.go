@@ -31,8 +31,8 @@ func writeSnapshot(to *snapshot.Store, s *state.Snapshot) error {
 	return w.Commit()
 }
 
-// ReadSnapshot reads the state from the content of a snapshot, and checks that it is the expected
-// one. The result shares unchanged keys with current. It blocks, and is safe for concurrent use.
+// ReadSnapshot reads the state from the content of a snapshot, and checks that it matches meta. The
+// result shares unchanged keys with current. It blocks, and is safe for concurrent use.
 func (s *Store) ReadSnapshot(content io.Reader, meta snapshot.Meta, current state.FrozenKeys) (*state.Machine, error) {
 	m, err := state.RestoreSharing(content, current)
 	if err != nil {

@@ -1,9 +1,9 @@
 // Package store keeps a member's log, hard state and snapshots.
 //
-// A change takes effect in memory at once, and joins the next [Batch] for the disk. The owner of the
-// store takes that batch with [Store.Next], has any goroutine call [Store.Write], and then calls
-// [Store.Done]. One batch is written at a time, so all changes that arrive meanwhile share an fsync.
-// After a crash the disk has a state that the memory had earlier.
+// A change takes effect in memory at once, and joins the next [Batch] for the disk. The owner of
+// the store takes that batch with [Store.Next], lets any goroutine call [Store.Write], and then
+// calls [Store.Done]. One batch is written at a time, so all changes that arrive meanwhile share an
+// fsync. After a crash, the disk holds some earlier state of the store.
 //
 // Methods neither block nor are safe for concurrent use, unless they say so.
 package store
@@ -25,12 +25,12 @@ import (
 	"github.com/kith-go/kith/internal/raft/wal"
 )
 
-// Config says where a store is, and whose it is.
+// Config says where a store is, and which member it belongs to.
 type Config struct {
 	// Cluster is the initial state of the cluster, Self the member's Raft ID.
 	Cluster *statepb.Cluster
 	Self    uint64
-	// FS and Dir contain the files. With an empty Dir there are none, and no batches.
+	// FS and Dir contain the files. If Dir is empty, the store has no files and no batches.
 	FS  disk.FS
 	Dir string
 	// SegmentBytes is the size of the log's files; 0 means 16 MiB.

@@ -6,7 +6,7 @@ import (
 	"github.com/kith-go/kith/internal/base/timeline"
 )
 
-// keptSnapshots stay on disk: the newest, and the one before it for investigations.
+// keptSnapshots is how many snapshots stay on disk: the newest, and its predecessor for debugging.
 const keptSnapshots = 2
 
 // Write writes the batch of Next, and may run concurrently with all methods but Close. It blocks

@@ -1,5 +1,6 @@
-// Package verdict decides what the leader thinks of a member (S21). A member is measured against
-// the committed log, which a majority has stored. So load that slows all members counts against none.
+// Package verdict decides how the leader rates a member (S21). A member is measured against the
+// committed log, which a majority has stored. So a load that slows all members does not count
+// against any of them.
 //
 //	verdict  the member
 //	Works    has the entries that were committed 2 to 4 s ago
@@ -16,7 +17,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// Verdict is how well a member does its part. A higher one is better.
+// Verdict says how well a member works. Higher is better.
 type Verdict int
 
 // The verdicts.
@@ -35,32 +36,35 @@ type Evidence struct {
 	Now time.Duration // since any fixed moment
 
 	Connected bool // there is a connection, and the member does not report that it hears nothing
-	// Silence is the time since the member was heard, and Patience how long that may be.
+	// Silence is the time since the leader last heard from the member. Patience is the limit for
+	// that time.
 	Silence, Patience time.Duration
 	Blocked           bool // large packets do not reach it
 	// Hop is the scheduling delay of the member or of the leader, whichever is higher.
 	Hop time.Duration
 
-	// Match is the last index that it has stored, Committed the last that a majority has.
+	// Match is the last index that the member has stored. Committed is the last index that a
+	// majority has stored.
 	Match, Committed uint64
 	Replicating      bool // the leader sends it entries as they come
 	Receiving        bool // bytes of entries or of a snapshot are arriving there
 }
 
-// Judgement is a verdict, and what the next one needs of earlier evidence. The zero value precedes
-// the first.
+// Judgement is a verdict, together with the history that the next call of Judge needs. Pass the
+// zero value to the first call.
 type Judgement struct {
 	Verdict Verdict
 	// Cause says why the member is stuck.
 	Cause string
-	// Failing is the time since a stuck or silent member last did its part, 0 for others.
+	// Failing is the time since a stuck or silent member last worked, 0 for others.
 	Failing time.Duration
 
 	begun   bool
 	match   uint64
-	sound   time.Duration // when it last did its part
+	sound   time.Duration // when it last worked
 	waiting time.Duration // since when it has answered without advancing
-	// due is the index that it must have. next replaces that timeouts.Lag after the time noted.
+	// due is the index that the member must have stored by now. next becomes due when timeouts.Lag
+	// has passed since the time in noted.
 	due, next uint64
 	noted     time.Duration
 }
