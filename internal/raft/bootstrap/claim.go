@@ -14,7 +14,7 @@ type claim struct {
 	dials     []Event
 }
 
-// claims sorts the evidence by cluster. Clusters with answers come first, by source.
+// claims groups the evidence by cluster. Clusters that have answered come first, ordered by Source.
 func (r round) claims() []*claim {
 	var all []*claim
 	of := func(clusterID string) *claim {
@@ -49,7 +49,8 @@ func (c *claim) source() Source {
 	return c.members[0].Source
 }
 
-// witnesses returns the answers that describe the cluster: those of members, else of observers.
+// witnesses returns the answers that describe the cluster: the members' answers or, if there are
+// none, the observers' answers.
 func (c *claim) witnesses() []Event {
 	if len(c.members) > 0 {
 		return c.members
@@ -71,7 +72,7 @@ func (c *claim) runs() bool {
 }
 
 // entries returns the entries that the cluster's list has or had, as far as its witnesses know.
-// complete means that one of them knows all.
+// complete is true if one witness knows the list's whole history.
 func (c *claim) entries() (all []Entry, complete bool) {
 	for _, w := range c.witnesses() {
 		if view := w.report.View; view != nil {
@@ -97,8 +98,8 @@ func (r round) expects(c *claim) bool {
 	return slices.ContainsFunc(c.witnesses(), lists) || slices.ContainsFunc(c.dials, looks)
 }
 
-// twins describes the names that two live nodes have: a member of the cluster, and a node outside
-// of it to which this node's list leads.
+// twins describes each name that two live nodes use: a member of the cluster, and a node outside
+// the cluster that answers at the address in this node's list.
 func (r round) twins(c *claim) (all []Wait) {
 	for _, m := range c.members {
 		twin, live := r.reports[m.Name]
@@ -136,8 +137,9 @@ func (r round) misplaced(c *claim) (all []Wait) {
 	return all
 }
 
-// mismatch describes why this node's list does not look like a present or former list of a cluster
-// to which it does not lead; nil if it does. certain means that waiting cannot resolve that.
+// mismatch is for a cluster whose members do not answer at the addresses in this node's list. It
+// describes why this node's list does not look like a present or former list of that cluster, and
+// returns nil if the lists match. certain is true if waiting cannot resolve the mismatch.
 func (r round) mismatch(c *claim) (why []Wait, certain bool) {
 	known, complete := c.entries()
 	others, witness := r.others(), c.witnesses()[0]
@@ -169,15 +171,16 @@ func (r round) mismatch(c *claim) (why []Wait, certain bool) {
 	return nil, false
 }
 
-// doubtTime is how long a node waits for the other peers of its list if it cannot be certain that
-// the list belongs to another cluster than the one that dials it.
+// doubtTime is how long a node waits for the other peers in its list after a cluster has dialled
+// it, if the list might belong to a different cluster but that is not certain.
 const doubtTime = 30 * time.Second
 
-// doubt is why a cluster may not be this node's.
+// doubt records why a cluster might not be this node's cluster.
 type doubt struct {
 	why   []Wait
 	since time.Time
-	// twin means that two live nodes had one name. That proves two sets of nodes.
+	// twin means that two live nodes had the same name, which proves that there are two separate
+	// sets of nodes.
 	twin bool
 	// foreign means that the cluster is not this node's, and no longer expects it.
 	foreign bool

@@ -93,7 +93,8 @@ func (r round) decideForming() decision {
 	return d
 }
 
-// decideFree is for a node that is free, among others that are.
+// decideFree is for a node that has promised nothing, among peers that have promised nothing
+// either.
 func (r round) decideFree() decision {
 	d := decision{action: wait, state: State{Phase: Waiting}}
 	for _, p := range r.plan.required() {
@@ -127,7 +128,7 @@ func (r round) decideBound(rec *Record) decision {
 // decideCompletion is for a node that has promised rec, or is free to do so.
 func (r round) decideCompletion(rec *Record) decision {
 	d := decision{action: complete, record: rec, state: State{ClusterID: rec.ClusterID}}
-	required, replaced := r.required(rec), false // replaced: a directory is another one than in rec
+	required, replaced := r.required(rec), false // replaced: a directory ID differs from rec
 	for _, m := range required {
 		if m.Name == r.id.Name {
 			replaced = replaced || r.id.Promise == nil && m.Directory != r.id.Directory
@@ -152,8 +153,9 @@ func (r round) decideCompletion(rec *Record) decision {
 	return d
 }
 
-// required returns the voters whose promises complete rec, by Raft ID. The first one asks for them. An override also
-// applies to a record that was created before it; the voters that it leaves out are admitted later.
+// required returns the voters whose promises complete rec, by Raft ID. The first voter collects the
+// promises. An override (Config.Override) also applies to a record that was created before the
+// override was set. The voters that the override leaves out are admitted later.
 func (r round) required(rec *Record) []Member {
 	chosen := slices.DeleteFunc(slices.Clone(rec.Members), func(m Member) bool { return !slices.Contains(r.plan.Override, m.Name) })
 	if len(chosen) == len(r.plan.Override) && len(chosen) > len(rec.Members)/2 {
@@ -162,8 +164,9 @@ func (r round) required(rec *Record) []Member {
 	return rec.Members
 }
 
-// checkUnused adds to d the peers to wait for unless rec was certainly never in use, that is, unless no vote and no
-// acknowledgement of a lost directory can have counted. The package documentation has the proof.
+// checkUnused adds peers to wait for to d, unless it is certain that rec was never in use. A record
+// was never in use if no vote or acknowledgement from a lost directory can have counted. The
+// package documentation has the proof.
 func (r round) checkUnused(rec *Record, d *decision) {
 	var bound []string
 	before, lostDirectories := len(d.state.Waiting), 0

@@ -43,7 +43,7 @@ const (
 	ObserverDialed
 
 	answered // a contact has answered a hello
-	silent   // it has not
+	silent   // a contact has not answered
 )
 
 // Event is one piece of evidence about whether this node's cluster exists.
@@ -51,7 +51,7 @@ type Event struct {
 	Kind EventKind
 	// Contact is the other node. Its Source is ignored for dials.
 	Contact
-	// ClusterID is that of the caller.
+	// ClusterID is the caller's cluster ID.
 	ClusterID string
 
 	at     time.Time
@@ -72,7 +72,7 @@ const (
 	maxObserverDials = 3
 )
 
-// evidence is what events leave behind from round to round.
+// evidence is the information from events that is kept between rounds.
 type evidence struct {
 	late        *late.Meter
 	listen      time.Duration // Config.Listen
@@ -86,7 +86,7 @@ func (e evidence) clone() evidence {
 	return e
 }
 
-// add takes a greeting or a dial, and reports whether that is news.
+// add records a greeting or a dial, and reports whether it adds new information.
 func (e *evidence) add(event Event) (news bool) {
 	if event.Kind == Greeted {
 		if e.listening(event.at) {
@@ -141,7 +141,7 @@ func (e evidence) expected(now time.Time) bool {
 	})
 }
 
-// add takes an event into a round.
+// add records an event in a round.
 func (r *round) add(event Event) {
 	switch {
 	case event.Kind != answered && event.Kind != silent:
@@ -172,7 +172,7 @@ func (r round) answers() []Event {
 // listed returns the contact of a listed peer.
 func (r round) listed(name string) Contact { return Contact{Name: name, Addr: r.view.address(name)} }
 
-// Hear takes a greeting or a dial. It does not block.
+// Hear records a greeting or a dial. It does not block.
 func (b *Bootstrapper) Hear(event Event) {
 	event.at = time.Now()
 

@@ -20,7 +20,7 @@ func (b *Bootstrapper) Answer(ctx context.Context, from string, request []byte) 
 	return response.encode()
 }
 
-// handle returns how to answer a request, and sets raftID to that of a member that it has admitted.
+// handle returns how to answer a request, and sets raftID if it has admitted a member.
 func (b *Bootstrapper) handle(ctx context.Context, from string, body []byte, raftID *uint64) (kind, string) {
 	m, err := decodeMessage(body)
 	if err != nil {
@@ -76,10 +76,12 @@ func (b *Bootstrapper) handlePromise(ctx context.Context, m message) (kind, stri
 	return granted, ""
 }
 
-// objection returns why this node does not make the promise that m asks for; "" if it does or already has.
+// objection returns why this node refuses the promise that m asks for. It returns "" if the node
+// can make the promise, or has already made it.
 //
-// The sender has promised the record. While a voter of this node's plan has done so, no other record that the plan yields
-// can be completed; so this one can be promised even if the plan has changed since it was created.
+// The sender has promised the record. While a voter of this node's plan has promised it, no other
+// record from that plan can be completed. So this node can promise the record even if the plan has
+// changed since the record was created.
 func objection(id Identity, p plan, reports map[string]report, m message) string {
 	_, self := m.Record.Member(id.Name)
 	_, sender := m.Record.Member(m.From.Name)

@@ -17,8 +17,8 @@ type Peer struct {
 // String returns the name and the PID.
 func (p Peer) String() string { return fmt.Sprintf("%s (pid %d)", p.Name, p.PID) }
 
-// plan is the cluster that a node's peers list and override yield. Nodes form a cluster only if their plans
-// are the same. A plan is never changed.
+// plan describes the cluster that follows from a node's peers list and override. Nodes form a
+// cluster only if their plans are the same. A plan is never changed.
 type plan struct {
 	Peers    []Peer   `json:"peers"`              // by PID
 	Override []string `json:"override,omitempty"` // sorted; see Config.Override
@@ -36,7 +36,8 @@ func (p plan) same(q plan) bool {
 // maxVoters limits the voters: more of them cost more messages per write and add little safety.
 const maxVoters = 5
 
-// voters returns the largest odd number of at most five peers, those with the lowest PIDs (S6).
+// voters returns the peers with the lowest PIDs. Their number is the largest possible odd number up
+// to five (S6).
 func (p plan) voters() []Peer {
 	n := min(len(p.Peers), maxVoters)
 	if n > 0 && n%2 == 0 {

@@ -46,7 +46,8 @@ func validID(id string) bool {
 	return len(id) == 32 && strings.Trim(id, "0123456789abcdef") == ""
 }
 
-// newRecord creates a cluster as p describes it. directory returns those of the required voters.
+// newRecord creates a cluster as p describes it. directory returns the directory ID of a required
+// voter.
 func newRecord(p plan, feature uint64, directory func(name string) string) *Record {
 	r := &Record{ClusterID: newID(), Feature: feature}
 	for i, v := range p.required() {
@@ -68,7 +69,7 @@ func (r *Record) hash() string {
 	return fmt.Sprintf("%x", sha256.Sum256(b))
 }
 
-// Same reports whether both are the same record. Nil is not the same as nil.
+// Same reports whether r and o are the same record. It returns false if either is nil.
 func (r *Record) Same(o *Record) bool { return r != nil && o != nil && r.Hash == o.Hash }
 
 // Member returns the member with this name.

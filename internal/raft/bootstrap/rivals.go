@@ -9,20 +9,21 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 )
 
-// A rival is an empty node that can form a cluster without this one, because it has another peers
-// list. A node finds rivals at its addresses to join, and in the reports of other empty nodes. It
-// forgets none that could still form a cluster, and forms one only if each rival waits for it (S1).
+// A rival is a node without state that can form a cluster without this node, because it has a
+// different peers list. A node finds rivals at its addresses to join, and in the reports of other
+// nodes without state. It remembers every rival that could still form a cluster, and forms a
+// cluster itself only if all rivals wait for it (S1).
 
 // rivalry is what the answers of a round say about the rivals.
 type rivalry struct {
 	// rivals has the addresses, by name, of the nodes that are or may be rivals. The next round asks them.
 	rivals map[string]string
-	// waits are those that keep this node from forming a cluster.
+	// waits lists the rivals that keep this node from forming a cluster.
 	waits []Wait
 }
 
 // hasRivals reports whether this node looks for rivals. Only a coordinator does, because the other
-// voters of its list wait for it. With an override it forms a cluster without regard to them.
+// voters of its list wait for it. With an override, the coordinator ignores rivals.
 func (r round) hasRivals() bool {
 	return r.plan.coordinator().Name == r.id.Name && len(r.plan.Override) == 0 && !mutation.Bug(mutation.IgnoreRivals)
 }
@@ -77,8 +78,9 @@ func (r round) isRival(rep report) bool {
 		rep.Plan.coordinator().Name == rep.Name && !rep.Plan.requires(r.id.Name)
 }
 
-// waitsForThisNode reports whether a rival knows this node as its own rival, and comes after it: it
-// has a shorter list, or else a higher PID, or else a later name.
+// waitsForThisNode reports whether a rival knows this node as a rival, and ranks after it. The
+// rival ranks after this node if it has a shorter list. Ties go to the lower PID, and then to the
+// name that sorts first.
 func (r round) waitsForThisNode(rival report) bool {
 	own, other := r.plan.coordinator(), rival.Plan.coordinator()
 	order := cmp.Or(
@@ -89,7 +91,8 @@ func (r round) waitsForThisNode(rival report) bool {
 	return order < 0 && slices.ContainsFunc(rival.Rivals, func(e Entry) bool { return e.Name == r.id.Name })
 }
 
-// reportRivals returns the nodes that this empty node lets go first, if they precede it. mu is held.
+// reportRivals returns the nodes for Rivals in this node's report. A coordinator returns its rivals
+// if it is free (Identity.free). Any other node returns its coordinator. mu is held.
 func (b *Bootstrapper) reportRivals(view View) (all []Entry) {
 	if first := b.plan.coordinator().Name; first != b.cfg.Name {
 		return []Entry{{first, view.address(first)}}

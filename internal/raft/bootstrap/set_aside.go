@@ -9,18 +9,18 @@ import (
 	"github.com/kith-go/kith/internal/base/disk"
 )
 
-// lostMark and the time at which state was set aside end the names of its files and directories.
+// Files and directories that are set aside get a suffix: lostMark, followed by the time.
 const (
 	lostMark   = ".lost-"
 	markLayout = "20060102T150405Z"
 )
 
-// keptStates is how many times state is kept that was set aside.
+// keptStates is how many copies of set-aside state are kept.
 const keptStates = 2
 
-// SetAside renames the identity and everything else that a member has written, so that the directory is as good as
-// empty. The identity is first: after a crash the others still show that state was lost. It returns the end of
-// the new names.
+// SetAside renames the identity and everything else that a member has written, so that the
+// directory counts as empty. It renames the identity first, so that after a crash the remaining
+// files still show that state was lost. It returns the suffix of the new names.
 func (s *Store) SetAside() (mark string, err error) {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
@@ -44,8 +44,9 @@ func (s *Store) SetAside() (mark string, err error) {
 	return mark, nil
 }
 
-// newMark returns the mark for a time, or for the next second if a name has that one or a later one. So
-// no state is overwritten, and the newest sorts last also after the clock was set back.
+// newMark returns the suffix for the time now. If an existing name has the same or a later time, it
+// uses one second after the latest such time. So no state is overwritten, and the newest state
+// sorts last even if the clock was set back.
 func newMark(names []string, now time.Time) string {
 	at := now.Truncate(time.Second)
 	for _, name := range names {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// WarnAfter is how long a node waits at its start for other nodes, or for DNS, before that is worth
-// a warning. Machines and their records appear some seconds apart.
+// WarnAfter is how long a node waits at its start for other nodes, or for DNS, before it logs a
+// warning. Machines and their DNS records appear some seconds apart.
 const WarnAfter = 20 * time.Second
 
 // Phase is how far the bootstrap of a node has come.
@@ -25,7 +25,7 @@ const (
 	Joining Phase = "joining"
 	// Joined nodes are members of a cluster, whether they formed it or joined later.
 	Joined Phase = "member"
-	// NotMember: see ErrNotMember.
+	// NotMember nodes have not been admitted; see ErrNotMember.
 	NotMember Phase = "not a member"
 	// Lost nodes cannot use the state in their directory. They ask to be admitted as new members.
 	Lost Phase = "lost"
@@ -36,7 +36,7 @@ const (
 // State describes the bootstrap of a node.
 type State struct {
 	Phase Phase
-	// ClusterID is that of the cluster that the node belongs to, has promised to form, or has met.
+	// ClusterID identifies the cluster that the node belongs to, has promised to form, or has met.
 	ClusterID string
 	// Waiting lists the peers that the node waits for. For a member it lists peers of other clusters.
 	Waiting []Wait

@@ -2,9 +2,9 @@ package bootstrap
 
 import "context"
 
-// Yields is for a node that has formed a cluster alone, and that a member of another cluster has
-// dialled. It asks the caller, and reports whether this node must stop serving its own cluster. It
-// blocks for two seconds at most.
+// Yields reports whether this node must stop serving its own cluster. Call it when this node has
+// formed a cluster alone, and a member of another cluster has dialled it. Yields queries that
+// member, and blocks for two seconds at most.
 func (b *Bootstrapper) Yields(ctx context.Context, dial Event) bool {
 	r := b.snapshot()
 	r.id.Name = b.cfg.Name // the identity keeps the name that it had in the bootstrap

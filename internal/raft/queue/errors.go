@@ -26,7 +26,8 @@ var (
 	ErrLost = errors.New("kith: lost")
 )
 
-// LimitError means that the member is in the queue with another limit, or that only one of the limits is 0.
+// LimitError means that the member is already in the queue with a different limit, or that one of
+// the two limits is 0 and the other is not.
 type LimitError struct {
 	Wanted, Actual uint64 // 0: all slots hold
 }

@@ -13,8 +13,8 @@ func LockFence(name string, token uint64) Fence {
 	return Fence{kind: "lock", name: name, token: token}
 }
 
-// GroupFence returns the fence of a member that must be among the first of its group. With a first
-// of 0 it must be the leader.
+// GroupFence returns the fence of a member that must be among the first of its group. If first is
+// 0, the member must be the leader.
 func GroupFence(name string, token, first uint64) Fence {
 	return Fence{kind: "group", name: name, token: token, first: max(first, 1)}
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // LeaseFunc returns the current lease in a session: a context that ends before others can hold the
-// owner's slots (S11). It blocks until there is one, or until ctx or the session ends. The error is
-// ErrSessionEnded if the session has ended or is being ended.
+// owner's slots (S11). It blocks until there is a lease, or until ctx or the session ends. The
+// error is ErrSessionEnded if the session has ended or is being ended.
 type LeaseFunc func(ctx context.Context, session replica.Session) (lease context.Context, err error)
 
 // SessionLease is the LeaseFunc of owners that rely on their slots for as long as the session's
@@ -20,8 +20,8 @@ func SessionLease(_ context.Context, session replica.Session) (context.Context, 
 }
 
 // NewHandle returns a Manager for one of several handles that use the same session, on this node or
-// on others. The names that it generates differ from theirs. node is the node's own Manager, which
-// finishes the commands that outlast the handle.
+// on others. The names that it generates differ from the other handles' names. node is the node's
+// own Manager, which finishes the commands that outlast the handle.
 func NewHandle(r replica.Replica, name string, node *Manager, lease LeaseFunc) *Manager {
 	m := NewSharing(r, name, node.watches)
 	m.node, m.lease = node, lease
@@ -55,8 +55,8 @@ func (m *Manager) Lease(ctx context.Context, session replica.Session) (context.C
 }
 
 // isPrivate reports whether a request is for a slot that only this handle can give up. The session
-// may outlast the handle, and the node's time as a member, so the commands of such a slot must,
-// too.
+// may outlast both the handle and the node's membership, so the commands of such a slot must
+// outlast them too.
 func (m *Manager) isPrivate(ctx context.Context, r *Request) bool {
 	unnamed := r.Member == "" || r.Member == m.DefaultMember()
 	return m.node != nil && (r.Private || unnamed && !isForRemoteHolder(ctx))

@@ -7,7 +7,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// MemberOf returns the slot from whose context ctx is derived, or nil unless it is in this group.
+// MemberOf returns the slot whose context ctx is derived from. It returns nil if there is no such
+// slot in this group.
 func MemberOf(ctx context.Context, group string) *Slot {
 	s, _ := ctx.Value(slotKey{}).(*Slot)
 	if s == nil || s.name.kind != statepb.QueueName_GROUP || s.name.name != group {
@@ -22,8 +23,9 @@ type heldContext struct {
 	cancel context.CancelCauseFunc
 }
 
-// Held returns a context that ends when the slot is given up or lost, before another one can have its
-// position (S11). Unlike [Slot.Context], it outlasts a request to stop, such as a revocation (S13).
+// Held returns a context that ends when the slot is given up or lost, before another slot can take
+// its position (S11). Unlike [Slot.Context], it outlasts a request to stop, such as a revocation
+// (S13).
 func (s *Slot) Held() context.Context {
 	ctx, cancel := leasectx.WithCancelCause(s.lease)
 

@@ -53,7 +53,7 @@ type slotName struct {
 // New returns a Manager whose slots others see with this name.
 func New(r replica.Replica, name string) *Manager { return NewSharing(r, name, NewWatches(r)) }
 
-// NewSharing is New for a Manager that shares watches with others of the same node.
+// NewSharing is like New, but the Manager shares watches with other managers of the same node.
 func NewSharing(r replica.Replica, name string, watches *Watches) *Manager {
 	m := &Manager{
 		replica: r,
@@ -126,8 +126,9 @@ func (m *Manager) propose(ctx context.Context, cmd *statepb.Command) (*statepb.R
 // removalPoll is the interval at which awaitRemoval checks the mark.
 const removalPoll = 50 * time.Millisecond
 
-// awaitRemoval blocks while the node of a session is about to be removed, which would cut off the work
-// of a new slot. It reports whether it has waited; the session may have ended then.
+// awaitRemoval blocks while the session's node is about to be removed, because the removal would
+// interrupt the work of a new slot. It reports whether it has waited. If so, the session may have
+// ended.
 func (m *Manager) awaitRemoval(ctx context.Context, session replica.Session) (waited bool) {
 	for session.Context.Err() == nil && !m.stop.begun.Load() {
 		marked := false
@@ -140,8 +141,8 @@ func (m *Manager) awaitRemoval(ctx context.Context, session replica.Session) (wa
 	return waited
 }
 
-// explain returns the error for a call whose context has ended. It asks the replica first, whose
-// error says if there is no majority.
+// explain returns the error for a call whose context has ended. It asks the replica first, because
+// the replica's error reports a missing majority.
 func (m *Manager) explain(ctx context.Context) error {
 	if err := m.replica.Barrier(ctx); err != nil {
 		return err

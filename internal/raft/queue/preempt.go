@@ -24,12 +24,12 @@ const (
 	// minMemory is the least time for which the cluster remembers a member's attempts. It forgets them
 	// when the member has led for that long.
 	minMemory = 10 * time.Minute
-	// warnAfter is the number of attempts from which a member logs why it waits.
+	// warnAfter is the number of attempts after which a member logs why it waits.
 	warnAfter = 2
 	// stepTimeout limits a check for readiness together with the commands that follow it.
 	stepTimeout = 5 * time.Second
 
-	// withoutPID is the precedence of a member whose node has no PID. It is behind all PIDs.
+	// withoutPID is the precedence of a member whose node has no PID. It sorts after all PIDs.
 	withoutPID = 1 << 32
 )
 
@@ -44,8 +44,8 @@ type Preemption struct {
 	Log *slog.Logger
 }
 
-// OrderByPID makes r the request for a member of a group with that many leaders, whose waiting
-// members are in the order of their PIDs. pid is 0 for a node without one, which never preempts.
+// OrderByPID makes r a request to join a group that has the given number of leaders, and orders its
+// waiting members by PID. pid is 0 for a node without a PID. Such a node never preempts.
 func (r *Request) OrderByPID(leaders uint64, pid uint32, p Preemption) {
 	r.Limit, r.Precedence = leaders, withoutPID
 	if pid != 0 {
@@ -65,7 +65,7 @@ type preemptor struct {
 type standing struct {
 	waits    bool   // the slot is in the queue, and does not lead
 	outranks bool   // a leader has a higher PID
-	victim   uint64 // the token of the leader to revoke; 0 if the slot would not be the one to replace it
+	victim   uint64 // the token of the leader to revoke; 0 if another slot would replace that leader
 	attempts int
 }
 

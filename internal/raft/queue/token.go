@@ -6,7 +6,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// FencingToken is Token, unless the slot has got a new one when it began to lead a group.
+// FencingToken returns the same as Token, unless the slot received a new token when it began to
+// lead a group.
 func (s *Slot) FencingToken() uint64 {
 	if s.fencing.Load() == 0 { // the caller may have read a state that the watch has not seen yet
 		_ = s.manager.replica.View(func(m *state.Machine) { // without a state, the slot does not hold

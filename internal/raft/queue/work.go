@@ -18,9 +18,10 @@ func (m *Manager) ReportTo(stragglers *straggler.Tracker) { m.watches.stragglers
 // Stragglers returns the tracker of ReportTo, or nil.
 func (m *Manager) Stragglers() *straggler.Tracker { return m.watches.stragglers }
 
-// BeginFunction notes that kith calls a function of the program for this slot, and gives the slot up
-// after that. The function is reported if it runs long after ctx has ended. Call returned once, when
-// it has returned. After [Manager.BeginStop], the slot's context ends at once.
+// BeginFunction records that kith is calling one of the program's functions for this slot, and will
+// give up the slot afterwards. If the function keeps running long after ctx has ended, the node
+// reports it. Call returned once, when the function has returned. After [Manager.BeginStop], the
+// slot's context ends at once.
 func (s *Slot) BeginFunction(ctx context.Context) (returned func()) {
 	s.function.Store(&ctx)
 	if s.manager.stop.begun.Load() {
@@ -50,7 +51,7 @@ func (s *Slot) hasFunction() bool { return s.function.Load() != nil }
 func (s *Slot) revoke() {
 	s.cancel(ErrRevoked)
 	if s.hasFunction() || strings.HasPrefix(s.name.name, state.ShardPrefix) {
-		return // kith gives these up, after the functions that BeginFunction follows
+		return // kith releases these slots when their functions return
 	}
 
 	s.watch.mu.Lock()

@@ -20,8 +20,8 @@ const guardKey = "kith/session"
 // Reads are not affected.
 //
 // The state machine checks the session together with the change for transactions and for the
-// session's own slots. Other commands cannot name a session, so it is checked by a linearizable
-// read before them. The same applies to a transaction that has as many operations as the limit
+// session's own slots. Other commands cannot name a session, so a linearizable read checks the
+// session before them. The same applies to a transaction that has as many operations as the limit
 // txn_ops permits.
 func Bind(r Replica, client string, session uint64) Replica {
 	return &boundReplica{Replica: r, client: client, session: session}
@@ -47,7 +47,7 @@ func CheckSession(ctx context.Context, r Replica, client string, session uint64)
 	return findExactly(ctx, r, client, session)
 }
 
-// findExactly is FindSession for which the session 0 does not stand for any.
+// findExactly is like FindSession, but the session ID 0 does not match any session.
 func findExactly(ctx context.Context, r Replica, client string, session uint64) error {
 	if session == 0 {
 		return sessionEnded(client)

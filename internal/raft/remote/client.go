@@ -24,15 +24,16 @@ import (
 // Replica is the replicated state as a node offers it.
 type Replica interface {
 	replica.Replica
-	// ClientSession returns the session of a client. If there is none it opens one with
-	// this TTL. It blocks as Propose does.
+	// ClientSession returns the session of a client. If there is none it opens a session with this
+	// TTL. It blocks as Propose does.
 	ClientSession(ctx context.Context, client string, ttl time.Duration) (*consensus.Session, error)
 	// Status does not block.
 	Status() consensus.Status
 }
 
-// FindSession returns the session of the client. It asks the cluster only if this node's own state does not have it.
-// The error is ErrSessionEnded if there is none, or if id is not 0 and the client has another one.
+// FindSession returns the session of the client. It asks the cluster only if this node's own state
+// does not have it. The error is ErrSessionEnded if there is none, or if id is not 0 and the
+// client's session has a different ID.
 func FindSession(ctx context.Context, r Replica, client string, id uint64) (state.Session, error) {
 	var found state.Session
 	var ok bool
@@ -145,7 +146,7 @@ func NewSharingClient(r Replica, id string, ttl time.Duration, watches *queue.Wa
 	return c
 }
 
-// newClient returns a client whose field slots the caller must set.
+// newClient returns a client. The caller must set its field slots.
 func newClient(r Replica, id string, ttl time.Duration) *Client {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	return &Client{replica: &clientReplica{Replica: r, id: id, ttl: ttl, ctx: ctx, cancel: cancel}}

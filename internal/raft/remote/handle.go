@@ -25,7 +25,8 @@ type Handle struct {
 	lease *lease     // the latest one, nil before the first
 }
 
-// NewHandle is NewSharingClient for a Handle. all are the handles of the node.
+// NewHandle is like NewSharingClient, but returns a Handle. The argument all tracks the node's
+// handles.
 func NewHandle(r Replica, id string, ttl time.Duration, all *Handles) *Handle {
 	h := &Handle{Client: newClient(r, id, ttl), all: all}
 	h.slots = queue.NewHandle(h.replica, id, all.node, h.awaitLease)
@@ -47,8 +48,8 @@ func (h *Handle) Close() {
 	}
 }
 
-// End is EndSession that first ends the contexts of this handle. It also waits for handles that
-// take their first slot during the call.
+// End is like EndSession, but first ends the contexts of this handle. It also waits for handles
+// that take their first slot during the call.
 func (h *Handle) End(ctx context.Context) error {
 	h.endLease(outcome.ErrSessionEnded)
 

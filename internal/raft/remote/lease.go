@@ -29,9 +29,9 @@ var errLapsed = fmt.Errorf("%w: this node knows of no renewal within its TTL", o
 // lease is an uninterrupted time for which a handle may rely on a session (S11).
 //
 // A lease ends before the session can time out. Its deadline follows from the renewals through this
-// node, and from those that the leader reports. A lease also ends before the session is ended on
-// purpose. For that, it has a slot in the session's queue of handles, and endAfterHandles waits
-// until that slot is gone.
+// node, and from the renewals that the leader reports. A lease also ends before the session is
+// ended on purpose. For that, it has a slot in the session's queue of handles, and endAfterHandles
+// waits until that slot is gone.
 type lease struct {
 	replica Replica
 	node    *queue.Manager
@@ -125,7 +125,8 @@ func (l *lease) refresh() {
 	}
 }
 
-// ask asks the leader once. An answer after the TTL could not extend the lease.
+// ask asks the leader once. It waits for one TTL at most, because a later answer could not extend
+// the lease.
 func (l *lease) ask() {
 	ctx, cancel := context.WithTimeout(l.ctx, l.session.TTL)
 	defer cancel()

@@ -12,14 +12,15 @@ import (
 )
 
 // Calls take the client's session from this node's state, which saves a round trip. If the node is
-// behind, that session may have ended before the call began. The call then continues in the client's
-// next session, as it would on a current node. A call through [Bind] never does.
+// behind, that session may have ended before the call began. The call then continues in the
+// client's next session, as it would on an up-to-date node. A call through [Bind] never moves to
+// the next session.
 
 // sessionCall finds or opens the session of a client, and may use it.
 type sessionCall func(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error)
 
 // retryAfterEnd makes a call. If the session has ended, it catches up and makes the call once more.
-// A session that the second attempt finds ended has ended during the call.
+// If the second attempt also finds an ended session, that session ended during the call.
 func retryAfterEnd(ctx context.Context, r Replica, client string, ttl time.Duration, call sessionCall) (*consensus.Session, error) {
 	// With the TTL 0 and no session on this node, the call catches up by itself.
 	mayBeBehind := ttl > 0 || hasSession(r, client)

@@ -43,7 +43,7 @@ const revocationsPatience = 100 * time.Millisecond
 
 // Revocations returns the revoked slots of a session, by token. It blocks for a moment at most. If
 // this node cannot catch up in that time, it reads the state that it has: a later call returns the
-// revocations that this one has missed.
+// revocations that this call has missed.
 func Revocations(ctx context.Context, r Replica, session uint64) (all []Revocation) {
 	ctx, cancel := context.WithTimeout(ctx, revocationsPatience)
 	defer cancel()

@@ -9,8 +9,8 @@ import (
 // catchUpTime is how long after a restart stale reads wait for the changes that the node has missed.
 const catchUpTime = 300 * time.Millisecond
 
-// CatchUp is the one attempt of a node that has restarted to get the changes that it has missed,
-// before it serves stale reads. It is safe for concurrent use.
+// CatchUp is a restarted node's single attempt to get the changes that it has missed, before it
+// serves stale reads. It is safe for concurrent use.
 type CatchUp struct {
 	done  chan struct{}
 	spent atomic.Pointer[time.Time] // the latest deadline of a caller that has given up
@@ -32,14 +32,15 @@ func (c *CatchUp) Run(ctx context.Context, barrier func(context.Context)) {
 	barrier(ctx)
 }
 
-// CatchUpOf returns the CatchUp of r's node, nil if that has not restarted.
+// CatchUpOf returns the CatchUp of r's node, or nil if the node has not restarted.
 func CatchUpOf(r Replica) *CatchUp {
 	c, _ := r.Context().Value(catchUpKey{}).(*CatchUp)
 	return c
 }
 
-// Await blocks until [CatchUp.Run] has returned, or ctx ends. It leaves the caller half of its time,
-// also if several calls share one deadline. It returns at once if c is nil.
+// Await blocks until [CatchUp.Run] has returned, or ctx ends. It uses at most half of the time
+// until the deadline of ctx, even if several calls share that deadline. It returns at once if c is
+// nil.
 func (c *CatchUp) Await(ctx context.Context) {
 	if c == nil {
 		return
@@ -67,7 +68,8 @@ func (c *CatchUp) Await(ctx context.Context) {
 	}
 }
 
-// giveUp ends the waiting of later calls with this deadline or an earlier one.
+// giveUp makes later calls of Await return at once, unless their deadline is later than this
+// deadline.
 func (c *CatchUp) giveUp(deadline time.Time) {
 	for {
 		spent := c.spent.Load()

@@ -9,17 +9,18 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// ReplayError is why View fails while a node that has restarted applies its own log.
+// ReplayError is the error of View while a restarted node replays its own log.
 type ReplayError struct {
-	// Done is closed when the replay has ended or failed. That needs no other node.
+	// Done is closed when the replay has ended or failed. The replay does not depend on other
+	// nodes.
 	Done <-chan struct{}
 }
 
 // Error implements error.
 func (*ReplayError) Error() string { return "kith: no state yet" }
 
-// Read is r.View for calls with a context. After a restart, it blocks until the node has applied its
-// own log, or ctx ends. On a node without a log, it fails at once.
+// Read is like r.View, but takes a context. After a restart, it blocks until the node has applied
+// its own log, or ctx ends. On a node without a log, it fails at once.
 func Read(ctx context.Context, r Replica, fn func(*state.Machine)) error {
 	err := r.View(fn)
 	replay, ok := errors.AsType[*ReplayError](err)
@@ -35,8 +36,9 @@ func Read(ctx context.Context, r Replica, fn func(*state.Machine)) error {
 	}
 }
 
-// Await prepares a View. It is r.Barrier or, for a stale read, blocks as [CatchUp.Await] and [Read] do.
-// A node without state is then no error: View reports that, and [Follow] waits.
+// Await waits until a View is recent enough. For a linearizable read, it calls r.Barrier. For a
+// stale read, it blocks as [CatchUp.Await] and [Read] do. In that case a node without state is not
+// an error: View reports the missing state, and [Follow] waits for it.
 func Await(ctx context.Context, r Replica, stale bool) error {
 	if !stale {
 		return r.Barrier(ctx)

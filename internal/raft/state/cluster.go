@@ -99,8 +99,9 @@ func hasName[T interface{ GetName() string }](list []T, name string) bool {
 	return slices.ContainsFunc(list, func(t T) bool { return t.GetName() == name })
 }
 
-// SessionOwner returns the name of the node that owns a session or opened it for a remote client, and the client's
-// ID, "" for the node's own. Both are "" if the session has ended, and the name is if the node is no longer a member.
+// SessionOwner returns the name of the node that owns a session, or that opened it for a remote
+// client. client is the client's ID, or "" for a node's own session. Both results are "" if the
+// session has ended. node is also "" if the node is no longer a member.
 func (m *Machine) SessionOwner(session uint64) (node, client string) {
 	s, ok := m.Session(session)
 	if !ok {
@@ -109,7 +110,8 @@ func (m *Machine) SessionOwner(session uint64) (node, client string) {
 	return m.NodeName(s.Member), s.Client
 }
 
-// admit makes a listed node a member, or finds the member that it is already, by its name and state directory (S3).
+// admit makes a listed node a member. If a member with the same name and state directory exists,
+// admit returns that member (S3).
 func (m *Machine) admit(a *statepb.Admit) *statepb.Result {
 	if refused := cmp.Or(m.checkName("name", a.Name), m.checkName("directory", a.Directory)); refused != nil {
 		return refused
@@ -156,7 +158,7 @@ func (m *Machine) setPeers(s *statepb.SetPeers) *statepb.Result {
 	m.updateCluster(func(c *statepb.Cluster) {
 		c.Peers, c.Info, c.PeersRevision = s.Peers, s.Info, s.PeersRevision+1
 	})
-	return m.ok() // without a new revision: those are for keys, locks and groups
+	return m.ok() // no new revision: revisions are for keys, locks and groups
 }
 
 // updateCluster replaces the cluster by a modified copy.
@@ -166,7 +168,7 @@ func (m *Machine) updateCluster(modify func(*statepb.Cluster)) {
 	m.cluster = c
 }
 
-// changeCluster is updateCluster as a change with a revision.
+// changeCluster is like updateCluster, but the change gets a revision.
 func (m *Machine) changeCluster(modify func(*statepb.Cluster)) *statepb.Result {
 	m.updateCluster(modify)
 	m.nextRevision()

@@ -11,8 +11,8 @@ import (
 
 // Reconfiguration is a change of Raft's configuration. It lists Raft IDs of members by their new role.
 type Reconfiguration struct {
-	// Expected is the index of the configuration that it changes. If there is another one by now, it
-	// has no effect (S5).
+	// Expected is the index of the configuration to change. If the configuration has changed since
+	// then, the Reconfiguration has no effect (S5).
 	Expected uint64
 	Voters   []uint64
 	Learners []uint64
@@ -47,12 +47,14 @@ func (m *Machine) Reconfigure(index, term uint64, c *Reconfiguration, apply func
 	return nil, checkConfiguration(m.cluster)
 }
 
-// hasRole reports whether a member takes part in Raft. The voters that a joint change replaces do until its end.
+// hasRole reports whether a member takes part in Raft. The outgoing voters of a joint change take
+// part until the change ends.
 func hasRole(c *statepb.Configuration, id uint64) bool {
 	return slices.Contains(c.GetVoters(), id) || slices.Contains(c.GetLearners(), id) || slices.Contains(c.GetOutgoing(), id)
 }
 
-// checkReconfiguration returns why a change must not reach raft, which would panic or do something else.
+// checkReconfiguration returns an error for a change that must not reach raft, because raft would
+// panic or apply a different change.
 func (m *Machine) checkReconfiguration(c *Reconfiguration) error {
 	now := m.cluster.Configuration
 	joint := len(now.Outgoing) > 0

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Contradiction returns an error if the machine cannot be a later state of earlier, because it
-// lacks a change that earlier has, or has another one at the same revision. It finds that in the
-// keys that have not changed since, and in the history if that goes back far enough. It reads all
-// keys.
+// Contradiction returns an error if the machine cannot be a later state of the snapshot earlier:
+// the machine lacks one of the snapshot's changes, or has a different change at the same revision.
+// It compares the keys that have not changed since the snapshot, and also the history if it goes
+// back far enough. It reads all keys.
 func (m *Machine) Contradiction(earlier *Snapshot) error {
 	revision := earlier.Revision()
 	if m.revision < revision || m.term < earlier.Term() {

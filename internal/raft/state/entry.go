@@ -27,8 +27,9 @@ func AppendBatch(dst, batch []byte) []byte {
 	return protowire.AppendBytes(dst, batch)
 }
 
-// CheckBatch reports why a leader must not add an encoded statepb.Batch to an entry: it is malformed or was made by a
-// newer release, so that Apply would stop every node. It is safe for concurrent use.
+// CheckBatch returns an error if an encoded statepb.Batch is malformed, or was made by a newer
+// release. A leader must not add such a batch to an entry, because Apply would stop every node. It
+// is safe for concurrent use.
 func CheckBatch(data []byte) error {
 	b := statepb.BatchFromVTPool()
 	defer b.ReturnToVTPool()
@@ -41,8 +42,9 @@ func CheckBatch(data []byte) error {
 
 // decodeEntry decodes an entry, unless it has anything that this release does not know (S9).
 //
-// The entry comes from a pool. Once it is returned, its batches, commands, transactions, conditions
-// and operations are reused. Their strings, values and other messages may be kept.
+// The entry comes from a pool. Once it is returned to the pool, its batches, commands,
+// transactions, conditions and operations are reused. Their strings, values and other messages may
+// be kept.
 func decodeEntry(data []byte) (*statepb.Entry, error) {
 	e := statepb.EntryFromVTPool()
 	if err := e.UnmarshalVT(data); err != nil {
@@ -121,8 +123,8 @@ func checkKnownTxn(txn *statepb.Txn) error {
 	return err
 }
 
-// checkFields returns an error if m has fields that this release does not know, apart from
-// those of the messages in it.
+// checkFields returns an error if m has fields that this release does not know, without checking
+// nested messages.
 func checkFields(m protoreflect.ProtoMessage) error {
 	if r := m.ProtoReflect(); len(r.GetUnknown()) > 0 {
 		return fmt.Errorf("unknown field in %s", r.Descriptor().Name())

@@ -20,18 +20,20 @@ const (
 	SessionReplaced
 )
 
-// Event is a loss that people ask about later. It is about a session if Queue.Name is empty. Otherwise a holder has lost a lock, a
-// member has left a group, a holder was asked to release its slot, or an empty group has a leader.
+// Event is a change that belongs in the timeline. If Queue is empty, the event is about a session.
+// Otherwise a holder has lost a lock, a member has left a group, a holder was asked to release its
+// slot, or an empty group has gained a leader.
 type Event struct {
 	Index   uint64 // of the entry
 	Session uint64
-	Node    string // that owned the session, or opened it for a client
-	Client  bool   // the session was that of a remote client
+	Node    string // the node that owned the session, or opened it for a client
+	Client  bool   // the session belonged to a remote client
 	End     SessionEnd
 
 	Kind  statepb.QueueName_Kind
 	Queue string
-	// Member is who held the slot, and Next who holds the lock or leads the group instead, "" if nobody does.
+	// Member is the name of the slot's holder. Next is the new holder of the lock or leader of the
+	// group, or "" if there is none.
 	Member, Next string
 	Revoked      bool // the holder was asked to release the slot
 	Joined       bool // Member has joined a group that was empty, and leads it
@@ -54,8 +56,8 @@ func (m *Machine) sessionEvent(s Session, end SessionEnd) Event {
 	return Event{Index: m.index, Session: s.ID, Node: m.NodeName(s.Member), Client: s.Client != "", End: end}
 }
 
-// loss completes e for a queue that is about to lose the first count slots in q[from:] that match.
-// It returns false if none of them holds.
+// loss fills in e for a queue that is about to lose slots: the first count slots in q[from:] for
+// which gone returns true. It returns false if none of these slots holds.
 func (e Event) loss(q Queue, from, count int, gone func(*Slot) bool) (Event, bool) {
 	lost := 0
 	for i := from; i < q.Holding() && lost < count; i++ {
@@ -80,14 +82,14 @@ func (m *Machine) recordLoss(e Event) {
 	}
 
 	q, _ := m.Queue(e.Kind, e.Queue)
-	next := e.kept // the first that did not hold the lock before, or the first of the group
+	next := e.kept // the lock's first new holder, or the group's first member
 	if next < q.Holding() && (e.first || e.Kind == statepb.QueueName_LOCK) {
 		e.Next = SlotName(q.Slots[next].Member)
 	}
 	m.out.Events = append(m.out.Events, e)
 }
 
-// recordJoin records a new slot of q if that is the only member of a group.
+// recordJoin records a new slot of q if the slot is the only member of a group.
 func (m *Machine) recordJoin(q Queue, s Session) {
 	if q.Kind != statepb.QueueName_GROUP || len(q.Slots) != 1 || isShardQueue(q.Name) {
 		return

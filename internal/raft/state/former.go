@@ -11,13 +11,14 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// FormerPrefix begins the keys of the journals that a reshard has replaced. The copy of each set has
-// a prefix below it, up to the next slash. These copies only borrow their room: a node whose write the
-// quota refuses deletes some, and writes again. That takes ordinary commands, and so no feature level.
+// FormerPrefix begins the keys of the journals that a reshard has replaced. The copy of each set
+// has its own prefix below FormerPrefix, up to the next slash. These copies give way to other data:
+// if the quota refuses a write, the node deletes some copies and retries. That needs only ordinary
+// commands, and so no feature level.
 const FormerPrefix = "kith/former-journals/"
 
-// FormerPin follows the prefix of a copy. While that key exists, the copy does not give way: a
-// restore is unfinished, and the set has no other journals.
+// FormerPin, appended to the prefix of a copy, is a key that protects the copy from deletion. It
+// exists while a restore is unfinished, and the set has no other journals.
 const FormerPin = "restoring"
 
 // HasKeys reports whether any key begins with prefix.
@@ -48,15 +49,15 @@ func (m *Machine) FormerCopies() iter.Seq[string] {
 	}
 }
 
-// Displaces reports whether a command may take the room of the keys under FormerPrefix. A
-// transaction that names one of them may not.
+// Displaces reports whether keys under FormerPrefix may be deleted to make room for a command. That
+// is not allowed for a transaction that names one of these keys.
 func Displaces(cmd *statepb.Command) bool {
 	isFormer := func(op *statepb.Op) bool { return strings.HasPrefix(op.Key, FormerPrefix) }
 	return cmd.GetTxn() != nil && !slices.ContainsFunc(cmd.GetTxn().Then, isFormer)
 }
 
-// RoomFor returns the commands that delete as few former copies as t needs to fit into the quota. If
-// it would not fit without them either, there are none, and fits is false.
+// RoomFor returns commands that delete just enough former copies for t to fit into the quota. If t
+// would not fit even then, it returns no commands, and fits is false.
 func (m *Machine) RoomFor(t *statepb.Txn) (deletions []*statepb.Command, fits bool) {
 	sizes := make(map[string]int64)
 	for prefix := range m.FormerCopies() {
@@ -87,7 +88,7 @@ func deleteUnlessPinned(prefix string) *statepb.Command {
 	}}}
 }
 
-// missingBytes returns how much room the quota lacks for t. That is not positive if t fits.
+// missingBytes returns how much room the quota lacks for t. The result is not positive if t fits.
 func (m *Machine) missingBytes(t *statepb.Txn) int64 {
 	ops := t.Then
 	for _, c := range t.Conditions {
@@ -109,7 +110,7 @@ func (m *Machine) missingBytes(t *statepb.Txn) int64 {
 
 // growthOf returns the bytes that ops would add to the keys. It changes nothing.
 func (m *Machine) growthOf(ops []*statepb.Op) (growth int64) {
-	changed := make(map[string]Item) // zero if they are deleted
+	changed := make(map[string]Item) // the zero Item means deleted
 	for _, op := range ops {
 		switch op.Kind {
 		case statepb.Op_SET:

@@ -20,8 +20,8 @@ type FrozenKeys struct {
 	items keytree.View[version]
 }
 
-// Keys returns the current keys. It takes the same time however many there are, but later
-// writes copy each page that they change. Prefer Machine.Range for short reads.
+// Keys returns the current keys. It takes constant time, but later writes copy each page that they
+// change. Prefer Machine.Range for short reads.
 func (m *Machine) Keys() FrozenKeys {
 	m.copying.Lock()
 	defer m.copying.Unlock()

@@ -1,11 +1,11 @@
 package state
 
 // LastGrant returns the revision at which a slot of the session last began to hold, became the
-// first of a group without a limit, or was revoked. Others wait until the session's owner acts on
-// that (S21). It returns 0 if there is no such revision or session.
+// first of a group without a limit, or was revoked. Other nodes wait until the session's owner acts
+// on that (S21). It returns 0 if there is no such revision or session.
 //
-// No command depends on it, and snapshots leave it out: after Restore it is the last change of a
-// queue in which the session holds.
+// No command depends on this value, and snapshots omit it. After Restore, it is the revision of the
+// last change of any queue in which one of the session's slots holds.
 func (m *Machine) LastGrant(session uint64) uint64 {
 	if s, ok := m.sessions.Get(session); ok {
 		return s.lastGrant
@@ -13,7 +13,7 @@ func (m *Machine) LastGrant(session uint64) uint64 {
 	return 0
 }
 
-// noteGrants notes the slots that hold since the last change of q.
+// noteGrants records the slots that began to hold with the last change of q.
 func (m *Machine) noteGrants(q *queue) {
 	holding := q.Holding()
 	if holding > 0 && q.Slots[0].Limit == 0 {

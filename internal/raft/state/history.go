@@ -32,18 +32,19 @@ func (c *Change) isKeyUnder(prefix string) bool {
 	return c.Kind != statepb.Change_QUEUE && c.Kind != statepb.Change_FIRE && strings.HasPrefix(c.Name, prefix)
 }
 
-// history holds the changes that watches read, of all revisions after compacted (S16).
+// history holds the changes of all revisions after compacted, for watches to read (S16).
 //
-// Conditions on prefixes read it, too. So it must be the same on all nodes: snapshots contain all of
-// it, and changing what it records or when it forgets takes a new feature level (S9).
+// Conditions on prefixes also read the history. So the history must be the same on all nodes:
+// snapshots contain all of it, and changing what it records or when it forgets takes a new feature
+// level (S9).
 type history struct {
 	compacted uint64
 	changes   []Change // in order; snapshots share the array, which is only appended to
 	dropped   int      // elements of the array before changes
 	bytes     int64
 
-	// last has the newest revision of each name with a change other than SET and FIRE:
-	// what LastChange cannot find in the key or the event itself.
+	// last has the newest revision of each name with a change other than SET and FIRE. LastChange
+	// cannot find such a revision in the key or the event itself.
 	last map[string]uint64
 	// unindexed is the number of changes at the end that last does not have yet. It is 0 between
 	// entries. So a revision that is too large to be kept never enters the map.
@@ -51,8 +52,8 @@ type history struct {
 	taken     int // how many of these takeNew has returned
 }
 
-// add adds a change whose revision is not below that of the last one. Call trim or index before
-// last is read.
+// add adds a change whose revision is not below the revision of the last change. Call trim or index
+// before last is read.
 func (h *history) add(c Change) {
 	if mutation.Bug(mutation.DropChange) && c.Revision%64 == 0 {
 		return
@@ -63,8 +64,8 @@ func (h *history) add(c Change) {
 	h.unindexed++
 }
 
-// takeNew returns the changes that were added since the last call of it, trim or index. They are
-// read-only.
+// takeNew returns the changes that were added since the last call of takeNew, trim or index. They
+// are read-only.
 func (h *history) takeNew() []Change {
 	first := len(h.changes) - h.unindexed + h.taken
 	h.taken = h.unindexed
@@ -78,9 +79,9 @@ func (h *history) reserve(n int) {
 	}
 }
 
-// move copies the changes to a new array with room for n more. It at least doubles, so a full
-// history copies each change once. A large revision gets spare room, so that the other changes of
-// its entry do not double the array.
+// move copies the changes to a new array with room for n more. The capacity at least doubles, so a
+// full history copies each change only once. If n is large, move adds spare room, so that the other
+// changes of the same entry do not double the array again.
 func (h *history) move(n int) {
 	room := max(n+n/32, len(h.changes))
 	h.changes, h.dropped = append(make([]Change, 0, len(h.changes)+room), h.changes...), 0
@@ -119,8 +120,8 @@ func (h *history) trim(l *statepb.Limits) {
 	}
 }
 
-// lastKeyChange returns the revision of the last change after the given one of a key that begins
-// with prefix, 0 if the history has none.
+// lastKeyChange returns the revision of the latest change to any key with this prefix. It returns 0
+// if the history has no such change after the given revision.
 func (h *history) lastKeyChange(prefix string, after uint64) uint64 {
 	for i := len(h.changes) - 1; i >= 0 && h.changes[i].Revision > after; i-- {
 		if h.changes[i].isKeyUnder(prefix) {
@@ -130,9 +131,9 @@ func (h *history) lastKeyChange(prefix string, after uint64) uint64 {
 	return 0
 }
 
-// Changes returns the changes after the given revision of keys whose names begin with prefix, in order, and the
-// revision up to which they are complete: pass it as after to continue. All changes of one revision are returned
-// together, so there may be more than limit, which is at least 1.
+// Changes returns the changes of all keys with this prefix after the given revision, in order. next
+// is the revision up to which the result is complete: pass it as after to continue. All changes of
+// one revision are returned together, so there may be more than limit. limit must be at least 1.
 //
 // Errors: *CompactedError if some are forgotten, ErrFuture if the machine has not reached the revision.
 func (m *Machine) Changes(prefix string, after uint64, limit int) (changes []Change, next uint64, err error) {

@@ -1,8 +1,8 @@
 package state
 
 // holders describes the slots at the head of a queue that hold, so that a change need not read them
-// all. It follows from the slots, and snapshots leave it out. A slot that holds does so until it is
-// removed, because no slot is inserted before it.
+// all. It is derived from the slots, so snapshots omit it. A slot that holds keeps holding until it
+// is removed, because no slot is inserted before it.
 type holders struct {
 	count int
 	limit uint64 // the lowest of their limits, if count is not 0
@@ -33,7 +33,7 @@ func (h *holders) remove(s *Slot) {
 }
 
 // extend adds the slots that hold after a change of the queue. It reads the former holders only if
-// all with the lowest limit are gone.
+// all holders with the lowest limit are gone.
 func (h *holders) extend(slots []*Slot) {
 	if h.tied == 0 {
 		*h = holders{}

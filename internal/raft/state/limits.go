@@ -17,7 +17,8 @@ const (
 	maxUnacknowledged  = 32 << 20 // bytes of such values stored for one proposer
 	maxMembers         = 1024
 
-	// Charged for each in addition to its name and content: about its size in memory.
+	// The quota charges these overheads in addition to names and content. Each is about the
+	// object's size in memory.
 	itemOverhead    = 160
 	slotOverhead    = 320
 	queueOverhead   = 160
@@ -38,8 +39,8 @@ type limit struct {
 	min, defaultValue, max uint64
 }
 
-// limits are those of feature level 1. The maxima keep every part of a snapshot below maxPart;
-// the minimum of window is what a node may have in flight.
+// limits lists the ranges and defaults at feature level 1. The maxima keep every part of a snapshot
+// below maxPart. The minimum of window is the number of commands that a node may have in flight.
 var limits = []limit{
 	{"key_bytes", func(l *statepb.Limits) *uint64 { return &l.KeyBytes }, 64, 1 << 10, 16 << 10},
 	{"value_bytes", func(l *statepb.Limits) *uint64 { return &l.ValueBytes }, 1 << 10, 1 << 20, 16 << 20},

@@ -19,10 +19,11 @@ type Machine struct {
 	index, term    uint64 // of the last entry applied
 	revision, time uint64
 
-	// keyBytes and otherBytes are charged against separate quotas: locks and elections
-	// work while the keys are at theirs. otherBytes is that of sessions and queues.
+	// keyBytes and otherBytes are charged against separate quotas, so that locks and elections
+	// still work when the keys have filled their quota. otherBytes is the size of sessions and
+	// queues.
 	keyBytes, otherBytes int64
-	nodeBytes            int64 // the part of otherBytes that is not of clients
+	nodeBytes            int64 // the part of otherBytes that does not belong to clients
 	eventBytes           int64
 
 	cluster *statepb.Cluster // replaced, never modified: snapshots share it
@@ -81,9 +82,9 @@ type Outcome struct {
 type Answer struct {
 	Proposer, Seq uint64
 	Result        Result
-	// Registration is set in the answer to one. The revision of the result is then the
-	// proposer's ID or, if the code is STALE, the current incarnation. The second new
-	// registration in an entry gets no answer and must be repeated.
+	// Registration is set in the answer to a registration. The result's revision is then the
+	// proposer's ID or, if the code is STALE, the current incarnation. The second new registration
+	// in an entry gets no answer and must be repeated.
 	Registration *statepb.Registration
 }
 
@@ -228,8 +229,8 @@ func (m *Machine) nextRevision() uint64 {
 	return m.revision
 }
 
-// report adds the history's new changes to the outcome. The first ones are shared and not copied,
-// and most entries have no others.
+// report adds the history's new changes to the outcome. If the outcome has no changes yet, as for
+// most entries, it shares the history's slice instead of copying it.
 func (m *Machine) report() {
 	if added := m.history.takeNew(); len(m.out.Changes) == 0 && len(added) > 0 {
 		m.out.Changes = added
@@ -258,7 +259,7 @@ func (m *Machine) Revision() uint64 { return m.revision }
 // Time returns the agreed time of the last entry, in milliseconds since bootstrap (S17).
 func (m *Machine) Time() uint64 { return m.time }
 
-// EstimateTimeWith sets the source of EstimatedTime. Concurrent readers call it.
+// EstimateTimeWith sets the function behind EstimatedTime. Concurrent readers call that function.
 func (m *Machine) EstimateTimeWith(estimate func() uint64) { m.estimate = estimate }
 
 // EstimatedTime is Time for readers: it also advances between entries, and differs between nodes.
@@ -280,7 +281,8 @@ type Counts struct {
 	Groups      int `json:"groups"`       // that have members
 }
 
-// Counts counts sessions, locks and groups, without those of shards. It takes the same time however many there are.
+// Counts counts sessions, locks and groups, except the locks and groups of shards. It takes
+// constant time.
 func (m *Machine) Counts() Counts {
 	const lock, group = statepb.QueueName_LOCK, statepb.QueueName_GROUP
 	return Counts{
@@ -300,9 +302,10 @@ func (m *Machine) Cluster() *statepb.Cluster { return m.cluster }
 // Limits returns the current limits, with defaults filled in.
 func (m *Machine) Limits() *statepb.Limits { return m.limits }
 
-// LastChange returns the revision of the last change of any key, event, lock or group with that name, or 0 if none is
-// known. Deleted ones count as long as the history has their deletion. When that is forgotten the result gets lower:
-// a caller that waits for a different result may wake without a change, but misses none.
+// LastChange returns the revision of the last change of any key, event, lock or group with that
+// name, or 0 if none is known. A deletion counts as long as the history contains it. When the
+// history forgets the deletion, the result gets lower. So a caller that waits for a different
+// result may wake without a change, but never misses a change.
 func (m *Machine) LastChange(name string) uint64 {
 	last := max(m.history.last[name], m.Event(name))
 	if item, ok := m.Get(name); ok {

@@ -13,14 +13,14 @@ import (
 // MaxObservers is how many observers a cluster can have. Changing it takes a new feature level (S9).
 const MaxObservers = 1024
 
-// observerBit sets the IDs of observers apart from Raft IDs, and those of their proposers from the
+// observerBit distinguishes observer IDs from Raft IDs, and the proposer IDs of observers from the
 // indexes of entries.
 const observerBit = 1 << 62
 
 // ObserverID turns a number into the ID of an observer.
 func ObserverID(n uint64) uint64 { return observerBit | n&(observerBit-1) }
 
-// IsObserverID reports whether id is that of an observer, and not a Raft ID.
+// IsObserverID reports whether id is an observer's ID, and not a Raft ID.
 func IsObserverID(id uint64) bool { return id == ObserverID(id) }
 
 // CheckObserver returns an error if o cannot be registered, whatever the state.
@@ -35,8 +35,8 @@ func CheckObserver(o *statepb.Observer) error {
 	return nil
 }
 
-// Observers returns the registered observers, by ID. The slice is read-only, and is replaced by
-// another one when they change.
+// Observers returns the registered observers, by ID. The slice is read-only, and is replaced when
+// the observers change.
 func (m *Machine) Observers() []*statepb.Observer { return m.observers }
 
 func (m *Machine) findObserver(id uint64) (int, bool) {
@@ -59,10 +59,11 @@ func (m *Machine) NodeName(id uint64) string {
 // HasSession reports whether a member or an observer has a session of its own.
 func (m *Machine) HasSession(node uint64) bool { return len(m.nodeSessions[node]) > 0 }
 
-// registerObserver adds an observer with a proposer. One that was removed gets another proposer, so
-// that no command of the former one can take effect again (S8).
+// registerObserver adds an observer with a proposer. An observer that was removed gets a new
+// proposer, so that no command of its former proposer can take effect again (S8).
 //
-// A name proves nothing about an earlier process that had it: that one keeps its sessions (S12).
+// A new observer with the same name does not prove that the earlier process has died, so that
+// process keeps its sessions (S12).
 func (m *Machine) registerObserver(r *statepb.Registration) {
 	o := r.Observer
 	i, known := m.findObserver(o.Id)
@@ -94,7 +95,8 @@ func (m *Machine) checkNewObserver(o *statepb.Observer) *statepb.Result {
 	return m.checkName("name", o.Name)
 }
 
-// removeObservers leaves the sessions of their clients, which can move to other nodes.
+// removeObservers removes observers, but keeps the sessions of their clients, which can move to
+// other nodes.
 func (m *Machine) removeObservers(r *statepb.RemoveObservers) *statepb.Result {
 	gone := make(map[uint64]bool)
 	for _, id := range r.Ids {

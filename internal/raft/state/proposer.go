@@ -8,13 +8,13 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// proposer is a registered proposer with the results of its commands from low on. A
-// command that is repeated gets the stored result (S8).
+// proposer is a registered proposer with the results of its commands from the sequence number low
+// on. A command that is repeated gets the stored result (S8).
 type proposer struct {
 	id, member, incarnation, low uint64
 
 	results    []storedResult // by sequence number
-	valueBytes int            // of the values that gets in results returned
+	valueBytes int            // size of the values that get operations in results returned
 }
 
 type storedResult struct {
@@ -51,7 +51,7 @@ func (p *proposer) acknowledge(low uint64) {
 	for i := range n {
 		p.valueBytes -= p.results[i].valueBytes()
 	}
-	if len(p.results) <= 8*n { // moving the rest costs in proportion, and keeps the array's room
+	if len(p.results) <= 8*n { // few results remain, so moving them is cheap and keeps the capacity
 		p.results = slices.Delete(p.results, 0, n)
 		return
 	}
@@ -83,10 +83,11 @@ func (m *Machine) ProposingNode(proposer uint64) uint64 {
 	return 0
 }
 
-// register registers a member as a proposer. A later incarnation replaces an earlier one and ends the member's own
-// sessions: the process that owned them has exited, because a state directory is locked while a process uses it. The
-// state machine does this, and not the leader, so that it cannot be lost with the leader, and so that a member's
-// sessions always belong to the registered incarnation: crash detection (S12) relies on that.
+// register registers a member as a proposer. A later incarnation replaces an earlier one and ends
+// the member's own sessions: the process that owned them has exited, because a state directory is
+// locked while a process uses it. The state machine ends the sessions, and not the leader, so that
+// the loss of the leader cannot skip this step. A member's sessions therefore always belong to the
+// registered incarnation, and crash detection (S12) relies on that.
 func (m *Machine) register(r *statepb.Registration) {
 	result := m.ok()
 	former := m.memberProposers[r.Member]

@@ -21,7 +21,7 @@ type Slot struct {
 	Since      uint64 // agreed time at which the slot was added
 	Precedence uint64
 	Revoked    bool   // the holder was asked to release the slot
-	Limit      uint64 // the slot holds only while no more than this hold; 0: all hold
+	Limit      uint64 // the slot holds only while at most this many slots hold; 0: all hold
 	LeadToken  uint64 // the revision at which a waiting member of a group began to lead, else 0
 }
 
@@ -88,8 +88,8 @@ func (q Queue) Find(token uint64) (position int, ok bool) {
 	return position, position >= 0
 }
 
-// insertPosition returns where a new slot with that precedence goes: behind the
-// holders and the waiting slots of the same or a lower value.
+// insertPosition returns where a new slot with that precedence goes: behind the holders, and behind
+// the waiting slots whose precedence value is the same or lower.
 func (q Queue) insertPosition(precedence uint64) int {
 	holding := q.Holding()
 	waiting := q.Slots[holding:]
@@ -99,10 +99,10 @@ func (q Queue) insertPosition(precedence uint64) int {
 // queue is a queue in the state. It has at least one slot: empty queues are deleted.
 type queue struct {
 	Queue
-	epoch     uint64 // the machine's when the queue was created or copied
+	epoch     uint64 // the machine's epoch when the queue was created or copied
 	waiting   int    // slots that do not hold, as counted in Machine.waiting
 	granted   int    // slots at the head that noteGrants has seen
-	nodeSlots int    // slots that are not of clients
+	nodeSlots int    // slots that do not belong to clients
 
 	withdrawals withdrawals // snapshots do not read them
 }
@@ -121,8 +121,9 @@ func (m *Machine) Queue(kind statepb.QueueName_Kind, name string) (Queue, bool) 
 	return Queue{}, false
 }
 
-// Queues iterates over the queues whose names begin with prefix and are greater than after, by name.
-// It skips those of shards, unless prefix begins with ShardPrefix. It is valid until the next Apply.
+// Queues iterates over the queues whose names begin with prefix and are greater than after, by
+// name. It skips the queues of shards, unless prefix begins with ShardPrefix. It is valid until the
+// next Apply.
 func (m *Machine) Queues(kind statepb.QueueName_Kind, prefix, after string) iter.Seq[Queue] {
 	return func(yield func(Queue) bool) {
 		m.queues[kind].Ascend(max(prefix, after), func(name string, q *queue) bool {
@@ -137,8 +138,8 @@ func (m *Machine) Queues(kind statepb.QueueName_Kind, prefix, after string) iter
 	}
 }
 
-// mutableQueue returns the queue of that name to be modified: a copy if a snapshot shares it,
-// a new one if it does not exist.
+// mutableQueue returns the queue of that name to be modified: a copy if a snapshot shares it, or a
+// new queue if it does not exist.
 func (m *Machine) mutableQueue(kind statepb.QueueName_Kind, name string) *queue {
 	q, exists := m.queues[kind].Get(name)
 	if exists && q.epoch == m.epoch {
@@ -168,9 +169,9 @@ func (m *Machine) insertSlot(q *queue, i int, s *Slot) {
 	m.chargeSlot(q, owner.Session, s, 1)
 }
 
-// removeSlots removes the first count slots in q[from:] that match, and the queue if it is empty
-// then. Its cost does not depend on the number of slots behind them. It returns how many of the
-// former holders are left: pass that to promote.
+// removeSlots removes the first count slots in q[from:] that match, and removes the queue if no
+// slots remain. Its cost does not depend on the number of slots behind them. It returns how many of
+// the former holders are left: pass that to promote.
 func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool) (held int) {
 	kept, to := q.Slots[:from], from
 	last := count == len(q.Slots)
@@ -217,9 +218,10 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 	return held
 }
 
-// promote gives a new token to each member of a group that has begun to lead, which are the holders
-// after the first held. Waiting members are ordered by precedence, so one may have entered before
-// the leader that it follows. Each token is a change with a revision of its own.
+// promote gives a new token to each member of a group that has just begun to lead. These are the
+// holders from position held on. They need new tokens because waiting members are ordered by
+// precedence, so a member may have entered before the leader that it succeeds. Each new token is a
+// change with its own revision.
 func (m *Machine) promote(q *queue, held int) {
 	if q.Kind != statepb.QueueName_GROUP || m.cluster.Feature < LeadTokenFeature {
 		return

@@ -7,12 +7,12 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// removalKey marks a session whose node is about to be removed. To the state machine it is an
-// ordinary key: the node itself takes no new slots while it exists.
+// removalKey marks a session whose node is about to be removed. The state machine treats it as an
+// ordinary key. The node itself checks the key, and takes no new slots while it exists.
 func removalKey(session uint64) string { return "kith/removing/" + strconv.FormatUint(session, 10) }
 
-// MarkRemoval returns the command that marks a session, also at a full quota. The mark ends with the
-// session, or after ttl if the removal fails.
+// MarkRemoval returns the command that marks a session, even if the quota is full. The mark ends
+// with the session, or after ttl if the removal fails.
 func MarkRemoval(session uint64, ttl time.Duration) *statepb.Command {
 	mark := &statepb.Op{Kind: statepb.Op_SET, Key: removalKey(session), Session: session, TtlMs: uint64(ttl.Milliseconds())}
 	return &statepb.Command{Op: &statepb.Command_Txn{Txn: &statepb.Txn{

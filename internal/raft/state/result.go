@@ -3,10 +3,11 @@ package state
 import "github.com/kith-go/kith/internal/raft/state/statepb"
 
 // Result is the result of a command. Every node stores it (S8), but only the proposer and snapshots
-// read it. So that of a transaction is a value, and becomes a message on demand. It is never modified.
+// read it. So a transaction's result is stored as a plain value, and converted to a message on
+// demand. A Result is never modified.
 type Result struct {
-	// message is the result of another command, a refusal, or from a snapshot. If it is set, the
-	// other fields are zero.
+	// message holds a refusal, a result from a snapshot, or the result of a command that is not a
+	// transaction. If it is set, the other fields are zero.
 	message *statepb.Result
 
 	// These are as in statepb.Result.
@@ -28,7 +29,7 @@ type opResult struct {
 // ResultOf returns the result with this message, which it retains.
 func ResultOf(message *statepb.Result) Result { return Result{message: message} }
 
-// Code returns the code of the message, without building that.
+// Code returns the result's code, without building the message.
 func (r Result) Code() statepb.Result_Code {
 	if r.message != nil {
 		return r.message.Code
@@ -53,7 +54,7 @@ func (r Result) Message() *statepb.Result {
 	return m
 }
 
-// newMessage returns an empty result of n operations. For one, it takes one allocation.
+// newMessage returns an empty result of n operations. If n is 1, it allocates only once.
 func newMessage(n int) *statepb.Result {
 	all := new(struct {
 		statepb.Result

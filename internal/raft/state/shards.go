@@ -10,11 +10,12 @@ import (
 // Package remote hides the queues of handles under it, too.
 const ShardPrefix = "kith/shards/"
 
-// DrainedPrefix and the name of a node are the key that marks the node as drained. The value is
-// empty. A key outlasts the workers of the node, and needs no help from it.
+// DrainedPrefix, followed by the name of a node, is the key that marks the node as drained. The
+// value is empty. The key outlasts the node's workers, and can be set without the node's help.
 const DrainedPrefix = "kith/drained/"
 
-// shardHistoryFeature is the feature level from which the history leaves them out (S9).
+// shardHistoryFeature is the feature level from which the history omits the locks and groups of
+// shards (S9).
 const shardHistoryFeature = 2
 
 // ShardLock returns the name of the lock of a shard.

@@ -60,7 +60,8 @@ func (m *Machine) Snapshot() *Snapshot {
 
 // WithoutHistory returns a snapshot that has no deleted or replaced values. It lacks the changes
 // that are kept for watches, and the results that are kept for retries, with the values that they
-// have read. No member can continue with it (S8); [Machine.StartCluster] discards both anyway.
+// have read. So a member of the same cluster cannot use it (S8). It suits [Machine.StartCluster],
+// which discards both anyway.
 func (s *Snapshot) WithoutHistory() *Snapshot {
 	bare := &Snapshot{
 		cluster:   s.cluster,
@@ -91,7 +92,7 @@ func (s *Snapshot) Revision() uint64 { return s.header.Revision }
 // Len returns the number of keys.
 func (s *Snapshot) Len() int { return s.items.Len() }
 
-// Term returns the term of that entry.
+// Term returns the term of the last entry that the snapshot covers.
 func (s *Snapshot) Term() uint64 { return s.header.Term }
 
 // WriteTo writes the snapshot as a stream for Restore. Equal states produce equal bytes. It
@@ -148,7 +149,7 @@ func (s *Snapshot) writeItems(p *partWriter) {
 	})
 }
 
-// writeChanges does the same for the history.
+// writeChanges writes the history. Like writeItems, it reuses one message.
 func (s *Snapshot) writeChanges(p *partWriter) {
 	change := new(statepb.Change)
 	part := &statepb.Snapshot{Part: &statepb.Snapshot_Change{Change: change}}
@@ -171,7 +172,7 @@ type partWriter struct {
 	err   error
 }
 
-// write reports whether there was no error so far.
+// write writes a part, and reports whether all writes so far have succeeded.
 func (p *partWriter) write(part *statepb.Snapshot) bool {
 	if p.err != nil {
 		return false

@@ -6,9 +6,9 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// A sortedMap is a [btree.Map]. The interface hides that type from the compiler, which would compile
-// all its methods again in each package that can reach a Machine, also in programs. That was a fifth
-// of the size of kith's compiled packages.
+// A sortedMap is a [btree.Map]. The interface hides that generic type. Otherwise the compiler would
+// compile all its methods again in each package that can reach a Machine, including users'
+// programs. That would be a fifth of the size of kith's compiled packages.
 type sortedMap[K cmp.Ordered, V any] interface {
 	Len() int
 	Get(key K) (value V, found bool)

@@ -8,14 +8,17 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// revisionGap is how far the revision advances at least when a new cluster continues with the state of another one.
+// revisionGap is the minimum increase of the revision when a new cluster starts from another
+// cluster's state.
 const revisionGap = 1 << 32
 
-// StartCluster makes this state the first one of a new cluster (S19). c describes that cluster as for [Bootstrap]. Keys, events, the
-// agreed peers list, the limits and the other settings stay. All sessions end, with their ephemeral keys and slots.
+// StartCluster makes this state the initial state of a new cluster (S19). c describes that cluster
+// as for [Bootstrap]. Keys, events, the agreed peers list, the limits and the other settings stay.
+// All sessions end, with their ephemeral keys and slots.
 //
-// The revision becomes the given one, or grows by revisionGap if that is not higher. It must be above all revisions that the former
-// cluster has reached since this state, because they are fencing tokens.
+// The machine's revision becomes the given revision or, if that is not higher, grows by
+// revisionGap. The new revision must be above all revisions that the former cluster has reached
+// since this state, because revisions are fencing tokens.
 func (m *Machine) StartCluster(c *statepb.Cluster, revision uint64) error {
 	var sessions []uint64
 	for s := range m.Sessions() {

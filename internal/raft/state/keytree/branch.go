@@ -9,15 +9,15 @@ type node interface {
 	mutable(epoch uint64) node
 	// split moves all but the first keep keys to a new page.
 	split(keep int) node
-	// shareWith moves keys to or from the next page, until this one has keep keys.
+	// shareWith moves keys to or from the next page, until this page has keep keys.
 	shareWith(next node, keep int)
 }
 
-// branch is a page whose values are at least two pages of one kind. Each has the keys from its key
-// in the branch up to the next one. The first key of a branch equals its key in its parent, and is
-// empty in the root.
+// branch is a page whose values are child pages: at least two, all of the same kind. Each child has
+// the keys from its own key in the branch up to the next child's key. The first key of a branch
+// equals its key in its parent, and is empty in the root.
 //
-// The functions that change a branch need a mutable one.
+// Functions that change a branch require a mutable branch.
 type branch = page[node]
 
 // childFor returns the position of the child to which a key belongs.

@@ -16,8 +16,9 @@ func (t *Tree[V]) Delete(key string) (old V, found bool) {
 	return old, true
 }
 
-// DeleteRun removes the first n keys that are not below from, which must exist. It passes them to fn
-// in order, which must not use the tree. The values are read-only, and stay valid.
+// DeleteRun removes the first n keys that are not below from. The tree must have that many such
+// keys. DeleteRun passes the keys to fn in order, and fn must not use the tree. The values are
+// read-only, and stay valid.
 //
 // It copies only the ends of the run, so deleting many keys takes little memory.
 func (t *Tree[V]) DeleteRun(from string, n int, fn func(key string, value *V)) {
@@ -31,7 +32,8 @@ func (t *Tree[V]) DeleteRun(from string, n int, fn func(key string, value *V)) {
 		start, _ := leaf.search(key)
 		values := leaf.values[start:min(start+t.count-target, leaf.count)]
 
-		// A whole leaf is dropped unchanged. The keys of a small one would keep mostly spare room.
+		// Drop a whole leaf without copying it, unless it is small: the keys and values passed to
+		// fn would then keep a mostly empty page in memory.
 		if len(values) == leaf.count && leaf.count >= minKeys {
 			for i := range values {
 				fn(leaf.key(i), &values[i])

@@ -2,8 +2,8 @@ package keytree
 
 import "strings"
 
-// Each page has the earliest expiry of its values, which leads from the root to the key that expires
-// first. A separate index would need a second copy of each name.
+// Each page stores the earliest expiry of its values. Following these expiries from the root leads
+// to the key that expires first. A separate index would need a second copy of each name.
 
 // Value is what a tree stores.
 type Value interface {

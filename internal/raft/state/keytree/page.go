@@ -3,7 +3,8 @@ package keytree
 import "strings"
 
 const (
-	// pageKeys makes a page with the state machine's values fill an allocation of 2 KiB.
+	// pageKeys is chosen so that a page with the state machine's values fills an allocation of 2
+	// KiB.
 	pageKeys = 30
 	// A page with fewer than minKeys after a deletion gets keys from its neighbor.
 	minKeys = pageKeys * 2 / 5
@@ -14,11 +15,11 @@ const (
 // page contains keys in order, with a value for each. Unused values are zero, so that they keep
 // nothing in memory.
 type page[V Value] struct {
-	epoch  uint64 // in which the tree created it
+	epoch  uint64 // the tree's epoch when it created the page
 	count  int
-	expiry uint64 // the earliest of its values
+	expiry uint64 // the earliest expiry of its values
 
-	// names contains the keys in any order, and some that were removed. It is only appended to or
+	// names contains the keys in any order, including some removed keys. It is only appended to or
 	// replaced, so readers can keep parts of it.
 	names string
 	spans [pageKeys]span

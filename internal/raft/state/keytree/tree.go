@@ -1,11 +1,12 @@
 // Package keytree is the index of the state machine's keys: an ordered map that can be frozen in
 // constant time, finds the key that expires first, and costs the garbage collector little.
 //
-// It is a B+ tree. A page has up to 30 keys in two objects: itself, with the values inline, and one
-// string with all names. A frozen copy shares the pages, and the tree copies each before it changes it.
+// It is a B+ tree. A page has up to 30 keys, and consists of two objects: the page itself, with the
+// values inline, and one string with all names. A frozen copy shares the pages, and the tree copies
+// a shared page before changing it.
 //
-// The branches are pages, too, because the nodes of tidwall/btree share an array after a split. That
-// would keep replaced pages in memory, with all their values.
+// The branches are pages too, instead of nodes of tidwall/btree. Those nodes share an array after a
+// split, which would keep replaced pages in memory with all their values.
 package keytree
 
 // Tree maps strings to values. The zero value is empty. Reads may run concurrently with each other
@@ -54,8 +55,8 @@ func (v *View[V]) leafFor(key string) *page[V] {
 }
 
 // Ascend calls fn for the keys that are not below from, in order, until it returns false. The view
-// must not change meanwhile. Values are as those of Get. A key stays valid, but keeps the names of
-// its page in memory.
+// must not change meanwhile. As with Get, the values are read-only, and valid until the view
+// changes. A key stays valid, but keeps the names of its page in memory.
 func (v *View[V]) Ascend(from string, fn func(key string, value *V) bool) { ascend(v.root, from, fn) }
 
 func ascend[V Value](n node, from string, fn func(string, *V) bool) bool {
@@ -77,7 +78,7 @@ func ascend[V Value](n node, from string, fn func(string, *V) bool) bool {
 	return true
 }
 
-// Put calls write with the key's value, which is zero if it adds the key. write must neither keep the
+// Put calls write with the key's value, which is zero for a new key. write must neither keep the
 // pointer nor use the tree. Put does not retain the string.
 func (t *Tree[V]) Put(key string, write func(*V)) {
 	if t.root == nil {
