@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 )
 
-// FS is a file system. Paths are those of package path/filepath. Methods block on the disk and are safe for
-// concurrent use. Errors match those of package os, such as os.ErrNotExist. [System] is the operating system's.
+// FS is a file system. Paths are those of package path/filepath. Methods block on the disk and are
+// safe for concurrent use. Errors match those of package os, such as os.ErrNotExist. [System] is
+// the operating system's file system.
 type FS interface {
 	// MkdirAll creates a directory with mode 0700, and missing parents, durably. It leaves
 	// existing directories unchanged.
@@ -77,8 +78,9 @@ func IsTemporary(err error) bool {
 	return isTemporary(err)
 }
 
-// WriteFile replaces the content of the file at path atomically and durably: after an error or a crash it has the old
-// content or the new one. It uses path+".tmp", so only one call may run for each path.
+// WriteFile replaces the content of the file at path atomically and durably: after an error or a
+// crash it has either the old or the new content. It uses path+".tmp", so only one call may run for
+// each path.
 func WriteFile(fs FS, path string, data []byte) error {
 	temp := path + ".tmp"
 	if err := fs.Remove(temp); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -93,7 +95,7 @@ func WriteFile(fs FS, path string, data []byte) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		fs.Remove(temp) // best effort: the next one removes it too
+		fs.Remove(temp) // best effort: the next call removes it too
 		return err
 	}
 	if err := fs.Rename(temp, path); err != nil {

@@ -92,7 +92,7 @@ func (s System) SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// OpenDir implements [FS]. Windows cannot sync a directory and does without.
+// OpenDir implements [FS]. Windows cannot sync a directory so the sync is skipped there.
 func (System) OpenDir(dir string) (Dir, error) {
 	if runtime.GOOS == "windows" {
 		_, err := os.Stat(dir)

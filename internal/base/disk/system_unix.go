@@ -47,6 +47,6 @@ func lock(f *os.File) error {
 // unlock releases the lock. Closing the file does not do that while a child process shares it.
 func unlock(f *os.File) {
 	if conn, err := f.SyscallConn(); err == nil {
-		conn.Control(func(fd uintptr) { syscall.Flock(int(fd), syscall.LOCK_UN) }) // else Close releases it
+		conn.Control(func(fd uintptr) { syscall.Flock(int(fd), syscall.LOCK_UN) }) // on failure, Close unlocks
 	}
 }

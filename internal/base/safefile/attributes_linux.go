@@ -16,14 +16,15 @@ import (
 const (
 	posixACL = "system.posix_acl_access"
 
-	// aclPrefix begins the names of all kinds of ACL, including that of NFS.
+	// aclPrefix begins the names of all kinds of ACL, including NFS ACLs.
 	aclPrefix = "system."
 
 	// maxAttribute is the kernel's limit for one value, and for the list of names.
 	maxAttribute = 64 << 10
 )
 
-// contentAttributes vouch for the content of a file. The kernel drops or recomputes them at a write.
+// contentAttributes are the attributes that depend on a file's content. The kernel drops or
+// recomputes them at a write.
 var contentAttributes = []string{"security.capability", "security.ima", "security.evm"}
 
 // keepAttributes gives f the extended attributes and the ACL of the file at old, limited by perm.

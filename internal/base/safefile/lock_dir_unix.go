@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// LockDir waits until no other process of kith edits files in the directory, and keeps others from that until the
-// result is closed. It creates the directory if necessary, and fails if ctx ends first. Some file systems have no locks.
+// LockDir waits until no other process of kith edits files in the directory, and locks other
+// processes out until the result is closed. It creates the directory if necessary, and fails if ctx
+// ends first. Some file systems have no locks.
 func LockDir(ctx context.Context, dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pin returns a path of a directory that leads there for as long as it is not released, whatever others put in the place of dir or of its
-// parents meanwhile. It fails if dir goes through a symbolic link.
+// pin returns a path that leads to the directory dir until release is called, even if another
+// process replaces dir or its parents meanwhile. It fails if dir goes through a symbolic link.
 func pin(dir string) (pinned string, release func(), err error) {
 	fd, err := unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	for _, name := range strings.Split(dir, "/") {

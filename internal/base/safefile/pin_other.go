@@ -2,5 +2,6 @@
 
 package safefile
 
-// pin returns dir: on this system, Replace cannot prevent that others replace a directory by a link while it writes.
+// pin returns dir unchanged. On this system, Replace cannot prevent another process from replacing
+// a directory with a link during the write.
 func pin(dir string) (pinned string, release func(), err error) { return dir, func() {}, nil }

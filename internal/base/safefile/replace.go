@@ -18,18 +18,21 @@ import (
 const (
 	// TempSuffix ends the names of files that are not complete yet. They begin with a dot.
 	TempSuffix = ".kith-new"
-	// tempMaxAge is the age at which such a file was left behind by a process that was killed.
+	// tempMaxAge is the age at which such a file counts as left behind by a killed process.
 	tempMaxAge = time.Minute
 )
 
-// Replace makes the file at path hold data. Readers, and a machine that loses power, find the old content or the new
-// one, never a part; if the disk is full the old one stays. A symbolic link stays, and the file that it names is
-// replaced; one that another user has made is refused with ErrOtherUser, on Linux also if it appears while Replace runs.
+// Replace atomically replaces the content of the file at path with data. Readers find either the
+// old or the new content, never a part, even after a power loss. If the disk is full, the old
+// content stays. If path is a symbolic link, the link stays and its target is replaced. A link that
+// another user has created is refused with ErrOtherUser. On Linux, that applies even if the link
+// appears while Replace runs.
 //
-// The new file gets the permissions perm. With 0 it keeps those of the old file, or gets 0644
-// less the umask. It keeps its owner if the process may set that, its group, and on Linux its ACL
-// and extended attributes; perm limits the ACL as chmod does. Replace fails, and the old file stays,
-// if it cannot keep an attribute, or a group that decides who may read the file.
+// The new file gets the permissions perm. If perm is 0, it keeps the old file's permissions, or
+// gets 0644 less the umask. It also keeps the old file's group, its owner if the process may set
+// that, and on Linux its ACL and extended attributes. perm limits the ACL as chmod does. Replace
+// fails, and the old file stays, if it cannot keep an attribute, or cannot keep a group that
+// decides who may read the file.
 func Replace(path string, data []byte, perm fs.FileMode) error {
 	return ReplaceWith(path, perm, func(f *os.File) error {
 		_, err := f.Write(data)
@@ -37,7 +40,8 @@ func Replace(path string, data []byte, perm fs.FileMode) error {
 	})
 }
 
-// ReplaceWith is Replace with the content that write writes to the new file. If write fails, the old file stays.
+// ReplaceWith is like Replace, but calls write to produce the new file's content. If write fails,
+// the old file stays.
 func ReplaceWith(path string, perm fs.FileMode, write func(*os.File) error) error {
 	target, old, err := resolve(path)
 	switch {
@@ -78,7 +82,7 @@ func ReplaceWith(path string, perm fs.FileMode, write func(*os.File) error) erro
 	return nil
 }
 
-// unpinned replaces the pinned path of a directory in the texts of errors by its name.
+// unpinned replaces the pinned path in an error's text with the directory's real path.
 func unpinned(err error, pinned, dir string) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		e.Path = strings.Replace(e.Path, pinned, dir, 1)
@@ -89,8 +93,8 @@ func unpinned(err error, pinned, dir string) error {
 	return err
 }
 
-// writeBeside writes durably to a new file in the directory of target and returns its
-// name, also after an error if there is something to remove.
+// writeBeside writes durably to a new file in the directory of target and returns its name. After
+// an error, it still returns the name if the caller has a file to remove.
 func writeBeside(target string, write func(*os.File) error, perm fs.FileMode, old fs.FileInfo) (string, error) {
 	initial := fs.FileMode(0o644)
 	if perm != 0 || old != nil {
@@ -118,8 +122,9 @@ func writeBeside(target string, write func(*os.File) error, perm fs.FileMode, ol
 	return name, errors.Join(err, f.Close())
 }
 
-// keepAccess gives f the owner and the attributes of the old file at target, and the permissions perm.
-// It runs before f has content, and no step admits a user that the result does not admit.
+// keepAccess gives f the owner and the attributes of the old file at target, and the permissions
+// perm. It runs before f has content, and no intermediate step gives access to a user that has no
+// access in the end.
 func keepAccess(f *os.File, target string, old fs.FileInfo, perm fs.FileMode) error {
 	if err := keepOwner(f, old, perm); err != nil {
 		return &fs.PathError{Op: "replace", Path: target, Err: err}
@@ -135,8 +140,8 @@ func keepAccess(f *os.File, target string, old fs.FileInfo, perm fs.FileMode) er
 	return f.Chmod(perm)
 }
 
-// RemoveLeftovers removes from dir what killed processes have left of their attempts to replace
-// files whose names begin with prefix.
+// RemoveLeftovers removes the temporary files that killed processes have left in dir while
+// replacing files whose names begin with prefix.
 func RemoveLeftovers(dir, prefix string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {

@@ -1,8 +1,8 @@
 // Package safefile checks whether another user of this machine can have written a file or
 // placed a symbolic link on the way to it, and replaces files atomically.
 //
-// Files that decide who belongs to a cluster must belong to root or to the user that runs this process. Permissions
-// are not checked: a file that its owner lets others write is the owner's decision.
+// Files that decide who belongs to a cluster must belong to root or to the user that runs this
+// process. Permissions are not checked: the owner may decide to let other users write a file.
 package safefile
 
 import (
@@ -20,9 +20,9 @@ var ErrOtherUser = errors.New("it belongs to another user")
 // maxLinks is how many symbolic links a path may go through, as on Linux.
 const maxLinks = 40
 
-// Check returns what the path leads to. The file and every symbolic link on the way must
-// belong to root or to the user that runs this process; otherwise the error wraps
-// ErrOtherUser and names the remedy. Other errors are those of package os.
+// Check returns information about the file that path leads to. The file and every symbolic link on
+// the way must belong to root or to the user that runs this process; otherwise the error wraps
+// ErrOtherUser and names the remedy. Other errors come from package os.
 func Check(path string) (fs.FileInfo, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() && trusted(info) {
 		return info, nil // a pipe or a device: links in /proc lead to them, but name no file
@@ -43,7 +43,8 @@ func CheckLinks(path string) error {
 	return err
 }
 
-// resolve follows all symbolic links in path. With [fs.ErrNotExist] the target is where the missing file would be.
+// resolve follows all symbolic links in path. If the error is [fs.ErrNotExist], target is where the
+// missing file would be.
 func resolve(path string) (target string, info fs.FileInfo, err error) {
 	target, err = filepath.Abs(path)
 	if err != nil {

@@ -48,8 +48,8 @@ func describeOwner(info fs.FileInfo) string {
 	return "unknown"
 }
 
-// keepOwner gives f the owner and the group of old, as far as the process may. It fails if f has
-// another group, and perm lets the group read what others cannot, or the reverse.
+// keepOwner gives f the owner and the group of old, as far as the process may. It fails if f ends
+// up with a different group, and perm gives the group different read access than other users.
 func keepOwner(f *os.File, old fs.FileInfo, perm fs.FileMode) error {
 	stat, ok := old.Sys().(*syscall.Stat_t)
 	if !ok || f.Chown(int(stat.Uid), int(stat.Gid)) == nil {

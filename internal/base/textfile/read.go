@@ -24,7 +24,7 @@ import (
 const pipeTimeout = 5 * time.Second
 
 // ReadFile reads the file at path as [Read] does. It blocks for at most five seconds on a named
-// pipe. Errors name the path. Those of the file system are returned unwrapped.
+// pipe. Errors name the path. Errors of the file system are returned unwrapped.
 func ReadFile(path string, limit int) ([]byte, error) {
 	file, err := Open(path)
 	if err != nil {

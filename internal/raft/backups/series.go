@@ -1,5 +1,5 @@
-// Package backups names the backups of a cluster in a store, and decides which of them stay. The
-// scheduled backups of nodes and module openstack share it.
+// Package backups names the backups of a cluster in a store, and decides which of them stay. Both
+// the nodes' scheduled backups and module openstack use this package.
 package backups
 
 import (
@@ -17,12 +17,12 @@ const timeFormat = "20060102T150405.000000Z"
 // Store holds named files: a directory, or a container of an object storage. Its methods block
 // until they are done or ctx ends.
 type Store interface {
-	// Put stores what write writes, and returns its size in bytes. After an error there is no file
-	// with this name.
+	// Put stores the output of write, and returns its size in bytes. After an error there is no
+	// file with this name.
 	Put(ctx context.Context, name string, write func(io.Writer) error) (size int64, err error)
 	// List returns the sizes of the files whose names begin with prefix, by name.
 	List(ctx context.Context, prefix string) (map[string]int64, error)
-	// Delete removes a file. A missing one is no error.
+	// Delete removes a file. A missing file is not an error.
 	Delete(ctx context.Context, name string) error
 }
 
@@ -33,18 +33,19 @@ type Backup struct {
 	Time time.Time // when it began
 }
 
-// Series is the backups of one cluster: the files of Store that are named Prefix, a time, Suffix.
-// It leaves all other files alone.
+// Series is the backups of one cluster: the files in Store whose names consist of Prefix, a time
+// and Suffix. It ignores all other files.
 type Series struct {
 	Store          Store
 	Prefix, Suffix string
 
-	// Keep is the number of backups that stay however old they are. Older ones stay for MaxAge.
+	// Keep is how many backups are kept regardless of their age. Further backups are kept until
+	// they reach MaxAge.
 	Keep   int
 	MaxAge time.Duration
 }
 
-// Take stores what write writes as the backup of the time now, and then deletes the backups that
+// Take stores the output of write as the backup for the time now, and then deletes the backups that
 // have expired. If only the deletion fails, it returns the backup with an error.
 func (s Series) Take(ctx context.Context, now time.Time, write func(io.Writer) error) (Backup, error) {
 	now = now.UTC().Truncate(time.Microsecond)
@@ -95,8 +96,9 @@ func (s Series) deleteExpired(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// expired returns the backups to delete after the one of the time now. all has the latest first.
-// Those of later times stay and do not count: their clock was ahead, so their age is unknown.
+// expired returns the backups to delete after the backup for the time now was taken. The argument
+// all is sorted with the latest first. Backups with a time after now are kept, and do not count
+// towards Keep: the clock was ahead when they were made, so their age is unknown.
 func (s Series) expired(all []Backup, now time.Time) (expired []Backup) {
 	kept := 0
 	for _, b := range all {

@@ -9,8 +9,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// Release 0.2.0 used protocol buffers, too. Messages whose fields have kept their numbers are decoded
-// with package statepb, the others here. Comments show the old definitions.
+// Release 0.2.0 also used protocol buffers. Package statepb decodes the messages whose fields have
+// kept their numbers, and this file decodes the other messages. Comments show the old definitions.
 
 // errMalformed means that data with a correct checksum is not what release 0.2.0 writes.
 var errMalformed = errors.New("malformed data")
@@ -53,7 +53,7 @@ func (d *decoder) fields(data []byte) []field {
 	return all
 }
 
-// get returns the field with that ID, or one with zero values.
+// get returns the field with that ID, or a zero field if there is none.
 func get(fields []field, id protowire.Number) field {
 	for _, f := range fields {
 		if f.id == id {

@@ -12,13 +12,13 @@
 //   - The state at the commit index becomes a snapshot.
 //   - Each later entry becomes a statepb.Import, which describes its effect.
 //
-// The effects come from a copy of the rules of 0.2.0 ([machine]). They differ from the current ones
-// in quotas, in the limits of locks, and in conditions on locks, so the current state machine could
-// accept a command that 0.2.0 refused, and every later revision would shift.
+// The effects come from a copy of the rules of 0.2.0 ([machine]). Those rules differ from the
+// current rules in quotas, in the limits of locks, and in conditions on locks, so the current state
+// machine could accept a command that 0.2.0 refused, and every later revision would shift.
 //
 // An index and a term identify a log up to that point, and the conversion depends on nothing else.
 // So all nodes convert an entry to the same bytes, and a node that applies the imports reaches the
-// same state as one whose snapshot is at a later index.
+// same state as a node whose snapshot is at a later index.
 //
 // # The state
 //

@@ -25,12 +25,12 @@ func (m *machine) wholeState() *statepb.Import {
 	return m.export(changes{keys: m.items.Keys(), events: m.events.Keys(), limits: true})
 }
 
-// lastEffect returns the data of an entry with the effect of the one that was applied last.
+// lastEffect returns the data for a new entry that has the same effect as the last applied entry.
 func (m *machine) lastEffect() ([]byte, error) {
 	return (&statepb.Entry{Import: m.export(m.changed)}).MarshalVT()
 }
 
-// export returns the present state of what has changed, without sessions and what belongs to them.
+// export returns the current state of everything in c, without sessions and the keys that they own.
 func (m *machine) export(c changes) *statepb.Import {
 	imp := &statepb.Import{
 		Revision:        m.revision + 1, // for the end of the sessions

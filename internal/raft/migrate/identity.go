@@ -83,7 +83,8 @@ func decodeIdentity(content []byte) (*identity, error) {
 func (id *identity) convert() (bootstrap.Identity, error) {
 	converted := bootstrap.Identity{Directory: id.Directory, Name: id.Name}
 	if id.Promise != nil {
-		// The others may have completed that cluster. The node has no state, and joins as a new member.
+		// The other nodes may have completed that cluster's bootstrap. This node has no state, and
+		// joins as a new member.
 		converted.Seen = id.Promise.ClusterID
 	}
 	if id.Record == nil {
@@ -134,8 +135,9 @@ func (r *record) cluster(index uint64) *statepb.Cluster {
 	return c
 }
 
-// directory returns the ID of a member's state directory. Where the record has none, all nodes derive
-// the same ID, which no directory has: a node without state is then admitted as a new member.
+// directory returns the ID of a member's state directory. If the record has no ID, all nodes derive
+// the same placeholder ID, which matches no real directory. A node without state is then admitted
+// as a new member.
 func (r *record) directory(m member) string {
 	if m.Directory != "" {
 		return m.Directory

@@ -23,8 +23,8 @@ const (
 	eventOverhead = 128
 )
 
-// machine is the state machine of release 0.2.0, without results and history: it decides only
-// whether a command has an effect, and which. Its rules must never change.
+// machine is the state machine of release 0.2.0, without results and history: it decides only what
+// effect a command has, if any. Its rules must never change.
 type machine struct {
 	index, term    uint64 // of the last entry applied
 	revision, time uint64

@@ -33,8 +33,8 @@ var ErrDamaged = errors.New("the state is damaged")
 // was interrupted. It does nothing with other directories. It blocks for the disk, and holds the
 // state and the log in memory. The caller must have locked dir.
 //
-// The old files are never changed or removed, and Run can be called again after any error. The error
-// wraps [ErrDamaged] or that of the disk.
+// The old files are never changed or removed, and Run can be called again after any error. The
+// error wraps [ErrDamaged] or the disk's error.
 func Run(fs disk.FS, dir string, log *slog.Logger) error {
 	d := directory{fs, dir}
 	old, err := d.open()
@@ -52,8 +52,9 @@ func Run(fs disk.FS, dir string, log *slog.Logger) error {
 }
 
 // Read returns the name of the member that release 0.2.0 ran in dir, and its state after its whole
-// log, without converting the directory. The machine is nil if dir belongs to no such member; a
-// conversion that was interrupted is then complete. Otherwise Read is like [Run].
+// log, without converting the directory. The machine is nil if dir belongs to no such member. In
+// that case, Read has completed any interrupted conversion. In all other respects, Read is like
+// [Run].
 func Read(fs disk.FS, dir string) (name string, m *state.Machine, err error) {
 	d := directory{fs, dir}
 	old, err := d.open()
@@ -96,8 +97,8 @@ func (d directory) explain(err error) error {
 	return fmt.Errorf("migrate the state of kith 0.2.0 in %s: %w; %s", d.path, err, remedy)
 }
 
-// open deals with what an interrupted conversion has left. It returns the identity if release 0.2.0
-// wrote it, else nil.
+// open cleans up or completes an interrupted conversion. It returns the identity if release 0.2.0
+// wrote it, and otherwise nil.
 func (d directory) open() (*identity, error) {
 	names, err := d.fs.List(d.path)
 	var content []byte
@@ -186,15 +187,15 @@ func (d directory) renameEarlierCopies() error {
 	return nil
 }
 
-// install replaces the old snapshots and log by the converted ones, as far as those exist.
-// names is the content of the directory.
+// install replaces the old snapshots and log with the converted files, where these exist. names is
+// the content of the directory.
 func (d directory) install(names []string) error {
 	for _, name := range []string{snapshotDir, logDir} {
 		if !slices.Contains(names, name+newSuffix) {
 			continue
 		}
 
-		// The process that replaced the identity may have died before that was durable.
+		// The process that replaced the identity may have died before the replacement was durable.
 		if err := d.fs.SyncDir(d.path); err != nil {
 			return err
 		}

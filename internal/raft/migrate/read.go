@@ -55,7 +55,8 @@ func markDamage(err error) error {
 	return err
 }
 
-// readSnapshot returns the state in the newest snapshot or, without one, the first state of the cluster.
+// readSnapshot returns the state in the newest snapshot or, if there is no snapshot, the initial
+// state of the cluster.
 func (d directory) readSnapshot(r *record) (*machine, error) {
 	m := newMachine(r)
 	file, meta, err := snapshot.OpenLatest(d.fs, d.join(snapshotDir), oldFormat)
@@ -99,7 +100,8 @@ func (d directory) readLog(m *machine) ([]wal.Entry, wal.State, error) {
 			ErrDamaged, found.Index, d.join(snapshotDir))
 	}
 
-	// The log does not continue the snapshot if the node crashed after it received that.
+	// The log does not continue the snapshot if the node crashed just after it received the
+	// snapshot.
 	var entries []wal.Entry
 	if last >= m.index && termAt(found, m.index) == m.term {
 		entries = found.Entries[m.index-found.Index:]

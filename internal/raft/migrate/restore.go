@@ -38,7 +38,7 @@ type restorer struct {
 	complete bool
 }
 
-// restore replaces the first state of a cluster by that in a snapshot.
+// restore replaces the cluster's initial state with the state in a snapshot.
 func (m *machine) restore(file io.Reader) error {
 	r := &restorer{machine: m}
 	stream := bufio.NewReader(file)

@@ -1,5 +1,5 @@
-// Package recovery copies the replicated state to a file, and begins a new cluster with such a file or with the state directory of a node
-// that is left.
+// Package recovery copies the replicated state to a file, and starts a new cluster from such a
+// file, or from the state directory of a surviving node.
 //
 // A backup is the line "kith backup 1", a line of JSON with an [Info], the state as [state.Snapshot.WriteTo] writes it, and the SHA-256 of
 // all that.
@@ -26,7 +26,7 @@ const (
 	maxHead     = 64 // bytes of the first line, in any format
 )
 
-// ErrNotBackup means that a file is no backup.
+// ErrNotBackup means that a file is not a backup.
 var ErrNotBackup = errors.New("it is not a backup of kith")
 
 // ErrDamaged means that a backup is truncated or damaged.
@@ -41,7 +41,7 @@ type Info struct {
 	Version  string    `json:"version"` // of kith
 }
 
-// Write writes a backup, which omits the history of s. It returns the cause of ctx if that ends
+// Write writes a backup, which omits the history of s. It returns the cause of ctx if ctx ends
 // between two writes to w.
 func Write(ctx context.Context, w io.Writer, s *state.Snapshot, now time.Time, version string) error {
 	w = contextWriter{ctx, w}
@@ -77,8 +77,8 @@ func (w contextWriter) Write(p []byte) (int, error) {
 // Backup is a file that was verified.
 type Backup struct {
 	Info
-	state   *io.SectionReader // of Open, or
-	machine *state.Machine    // of Read
+	state   *io.SectionReader // set by Open
+	machine *state.Machine    // set by Read
 }
 
 // Open verifies a file of the given size, which it reads completely, and returns its description. The errors are ErrNotBackup, ErrDamaged,

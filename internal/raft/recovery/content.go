@@ -31,7 +31,7 @@ type Content struct {
 	Kind Kind
 	// Name is the node that a restore is for. It is "" if the restore has not recorded that yet.
 	Name string
-	// Files are the names that make up a complete restore. The identity is the last.
+	// Files are the names that make up a complete restore. The identity file comes last.
 	Files []string
 }
 
@@ -132,7 +132,8 @@ func (l listing) hasMember() bool {
 	return err != nil || id.Record != nil
 }
 
-// restoredFor returns the name in an identity that a restore has written, and no node has used.
+// restoredFor returns the name in an identity that a restore has written, and that no node has used
+// yet.
 func (l listing) restoredFor() (name string, ok bool) {
 	if !l.has(identityFile) || l.has(statedir.OwnerFile) {
 		return "", false
@@ -141,8 +142,9 @@ func (l listing) restoredFor() (name string, ok bool) {
 	return id.Name, err == nil && id.BeganWithData()
 }
 
-// begunFor returns the node of a restore or recovery that has begun and not ended. The name newDir
-// alone proves nothing: a cluster, a node or a file of the program may be called so.
+// begunFor returns the name of the node for which a restore or recovery has begun, but not
+// finished. A directory named newDir alone proves nothing, because a cluster, a node or one of the
+// program's files may have that name.
 func (l listing) begunFor() (name string, ok bool) {
 	if l.has(intentFile) {
 		return l.intent(), true
@@ -159,7 +161,8 @@ func (l listing) begunFor() (name string, ok bool) {
 		return name, true
 	}
 
-	// Releases up to 0.9.0 write no intentFile. Only a command leaves a lock without an owner.
+	// Releases up to 0.9.0 write no intentFile. Only a restore or recovery command leaves a lock
+	// file without an owner file.
 	return "", staged.hasStateFiles() && l.has(lockFile) && !l.has(statedir.OwnerFile)
 }
 
@@ -173,7 +176,7 @@ func (l listing) intent() string {
 	}
 	defer f.Close()
 
-	text, _ := io.ReadAll(io.NewSectionReader(f, 0, limit)) // after an error the line has no end
+	text, _ := io.ReadAll(io.NewSectionReader(f, 0, limit)) // after an error, the line has no newline
 	if name, whole := strings.CutSuffix(string(text), "\n"); whole {
 		return name
 	}

@@ -30,9 +30,9 @@ type Directory struct {
 	State *state.Machine
 
 	pid      uint32
-	restored bool // State is that of a backup
+	restored bool // State comes from a backup
 	lock     io.Closer
-	fs       disk.FS // the system's; tests watch it
+	fs       disk.FS // the real file system; tests observe it
 }
 
 const (
@@ -40,8 +40,9 @@ const (
 	identityFile = "identity.json"
 	newDir       = "recovery" // in a state directory: its next content
 
-	// intentFile has the node's name. It exists while newDir is incomplete. Afterwards the identity
-	// in newDir shows that a restore is unfinished, until the last step moves it.
+	// intentFile contains the node's name, and exists while newDir is incomplete. After that, the
+	// identity in newDir shows that a restore is unfinished, until the last step moves the identity
+	// into place.
 	intentFile = "unfinished-restore"
 )
 
@@ -66,13 +67,13 @@ func lock(path string) (io.Closer, error) {
 	return l, err
 }
 
-// ErrHasState means that a directory for a new node has the state of another one.
+// ErrHasState means that the directory for a new node already has another node's state.
 var ErrHasState = errors.New("it has the state of a node")
 
-// CreateDirectory locks a directory for a new node, which is created if necessary and must be
-// empty, except for an unfinished restore and for what the file system adds, such as .snapshot.
-// The error matches [ErrHasState] if a node has used it.
-// d.State is that of the backup.
+// CreateDirectory locks a directory for a new node, and creates the directory if necessary. The
+// directory must be empty, except for an unfinished restore and for what the file system adds, such
+// as .snapshot. The error matches [ErrHasState] if a node has used it. The State of the result is
+// the backup's state.
 func (b *Backup) CreateDirectory(path, name string) (*Directory, error) {
 	return b.directory(path, name, false)
 }
@@ -118,8 +119,9 @@ func checkContent(path string, replace bool) error {
 	return fmt.Errorf("%s is not empty: %w", path, ErrHasState)
 }
 
-// statesBelow returns the end of an error about path that names the state directories below it, ""
-// if there are none. Nodes without a configured directory keep their state there.
+// statesBelow returns a suffix for an error about path, which names the state directories below
+// path. It returns "" if there are none. Nodes without a configured directory keep their state in
+// such subdirectories.
 func statesBelow(path string) (text string) {
 	dirs, _, _ := statedir.Scan(disk.System{}, path) // only for the hint
 	for _, dir := range dirs {
@@ -128,8 +130,8 @@ func statesBelow(path string) (text string) {
 	return text
 }
 
-// isOfNode reports whether a name in a directory shows that a node has used it, also if its state
-// was set aside or a restore was interrupted.
+// isOfNode reports whether a name in a directory shows that a node has used it, even if the node's
+// state was set aside or a restore was interrupted.
 func isOfNode(name string) bool {
 	name, _, _ = strings.Cut(name, ".lost-")
 	return name == identityFile || name == newDir || name == intentFile || slices.Contains(store.StateFiles(), name)
@@ -238,12 +240,14 @@ func (d *Directory) read() error {
 	return nil
 }
 
-// StartCluster makes the node the only member of a new cluster, which begins with d.State (S19). The revision continues with the time in
-// microseconds: that is above all revisions that any former cluster has reached, because none makes a million changes per second.
+// StartCluster makes the node the only member of a new cluster, which begins with d.State (S19).
+// The new revision is the current time in microseconds. That is above all revisions that any former
+// cluster has reached, because no cluster makes a million changes per second.
 //
-// It returns a pattern that matches the former content, which is renamed, or "" if there was none.
-// After an error or a crash the directory has the former state or the new one, or is [Unfinished].
-// Then another restore, or after a recovery another OpenDirectory, completes the change.
+// StartCluster renames the former content, and returns a pattern that matches the new names, or ""
+// if there was no content. After an error or a crash, the directory has the former state, has the
+// new state, or is [Unfinished]. To complete an unfinished change, repeat the restore or, after a
+// recovery, call OpenDirectory again.
 func (d *Directory) StartCluster(now time.Time) (former string, err error) {
 	fresh := filepath.Join(d.Path, newDir)
 	if err := d.create(fresh, now); err != nil {
@@ -277,7 +281,8 @@ func (d *Directory) create(dir string, now time.Time) error {
 	return d.fs.SyncDir(d.Path)
 }
 
-// writeIntent writes intentFile in place, so that the first change already shows the restore.
+// writeIntent writes intentFile without a temporary file, so that even the first change to the
+// directory shows that a restore has begun.
 func (d *Directory) writeIntent() error {
 	path := filepath.Join(d.Path, intentFile)
 	f, err := d.fs.Create(path)
@@ -315,8 +320,9 @@ func discardStaged(path string) error {
 	return os.RemoveAll(filepath.Join(path, intentFile))
 }
 
-// savePeers records the agreed peers list as the one that the node has read last, unless it continues with its own state
-// and has one. The node finds its state by that list, and starts with it if it has no other.
+// savePeers stores the agreed peers list as the list that the node read last. It does nothing if
+// the node continues with its own state, and already has such a list. The node uses that list to
+// find its state, and starts with it if it has no other list.
 func (d *Directory) savePeers(dir string) error {
 	c := d.State.Cluster()
 	if c.GetPeersRevision() == 0 || !d.restored && exists(filepath.Join(d.Path, statedir.PeersBaseFile)) {
@@ -344,8 +350,9 @@ func (d *Directory) savePeers(dir string) error {
 	return disk.WriteFile(d.fs, filepath.Join(dir, statedir.PeersBaseFile), text)
 }
 
-// install replaces the content of the directory by the new one. The identity leaves first and comes last, so that no node starts with a
-// mixture. What is not in the new content any more was installed before an interruption.
+// install replaces the directory's content with the new content. It moves the old identity away
+// first, and installs the new identity last, so that no node can start with a mixture. A file that
+// is missing from the new content was already installed before an interruption.
 func (d *Directory) install() (former string, err error) {
 	fresh := filepath.Join(d.Path, newDir)
 	names, err := d.fs.List(fresh)

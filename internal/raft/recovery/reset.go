@@ -12,9 +12,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/statedir"
 )
 
-// Reset sets aside the state in the directory of a node that does not run, so that the node starts
-// as a new one. The state may be damaged. Reset calls confirm before it changes anything, and
-// returns its error. It returns a pattern that matches the renamed files.
+// Reset sets aside the state in the directory of a node that does not run, so that it starts as a
+// new node. The state may be damaged. Reset calls confirm before it changes anything, and returns
+// its error. It returns a pattern that matches the renamed files.
 //
 // A directory without state is an error: if the path is wrong, the node still has its state. After
 // an interruption, another call completes the change.
@@ -38,7 +38,8 @@ func Reset(path string, confirm func() error) (former string, err error) {
 		return "", err
 	}
 
-	// With its base, the node would take its peers file for an edit of the new cluster's list (S18).
+	// If the node kept its stored lists (peerlist.Base), it would mistake its peers file for an
+	// edit of the new cluster's list (S18).
 	state := append([]string{statedir.PeersBaseFile}, store.StateFiles()...)
 	mark, err := bootstrap.InDirectory(disk.System{}, path, state...).SetAside()
 	if err != nil {

@@ -29,7 +29,7 @@ func Read(r io.Reader) (*Backup, error) {
 	content := &contentReader{source: source, sum: sha256.New()}
 	b, invalid := parse(bufio.NewReader(content))
 
-	// Damage explains any other error, so the checksum comes first.
+	// Check the checksum first, because damage would explain any other error.
 	if _, err := io.Copy(io.Discard, content); err != nil {
 		return nil, err
 	}

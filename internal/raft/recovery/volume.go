@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// volumeNames are what file systems and file servers show in a volume that is empty otherwise.
+// volumeNames are the entries that file systems and file servers create in an otherwise empty
+// volume.
 var volumeNames = []string{
 	"lost+found",
 	".snapshot", "~snapshot", ".snapshots", ".snap", ".zfs", ".ckpt", "#snapshot", "@Recently-Snapshot",

@@ -13,8 +13,8 @@
 //
 // # Format
 //
-// All numbers are little endian. The checksums are CRC-32C, and each continues the one before, so
-// that blocks cannot be exchanged, moved, left out or taken from another file.
+// All numbers are little endian. The checksums are CRC-32C, and each continues from the previous
+// checksum, so that blocks cannot be exchanged, moved, left out or taken from another file.
 //
 //	header    "kithsnap" | version, 4 bytes | index, 8 | term, 8 | checksum, 4
 //	block     length, 4, from 1 to 1 MiB | checksum of length and data, 4 | data

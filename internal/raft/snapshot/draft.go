@@ -9,7 +9,8 @@ import (
 	"github.com/kith-go/kith/internal/base/disk"
 )
 
-// syncEvery limits how much unsynced data accumulates: one large sync at the end would delay those of the log.
+// syncEvery limits how much unsynced data accumulates: one large sync at the end would delay the
+// log's syncs.
 const syncEvery = 4 << 20
 
 // draft is a snapshot that is not finished.
@@ -36,7 +37,7 @@ func (s *Store) draft(index, term uint64) (*draft, error) {
 	return d, nil
 }
 
-// write appends to the file. After an error it returns that error.
+// write appends to the file. Once a write has failed, all later calls return the same error.
 func (d *draft) write(p []byte) error {
 	if d.err != nil {
 		return d.err

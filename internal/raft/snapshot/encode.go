@@ -9,7 +9,7 @@ import (
 // encoder turns content into the bytes of a file.
 type encoder struct {
 	emit  func([]byte) error
-	err   error  // the first one of emit
+	err   error  // the first error of emit
 	block []byte // the prefix of a block, and data not yet written
 	total uint64
 	sum   uint32
@@ -52,9 +52,9 @@ func (e *encoder) finish() {
 	}
 }
 
-// Stream is [Store.Raw] for a snapshot that is on no disk. It calls content twice, which must write
-// the same each time, and blocks during the first call. Errors are those of content. The caller must
-// close the result.
+// Stream is like [Store.Raw], for a snapshot that is not on disk. It calls content.WriteTo twice,
+// and both calls must write the same bytes. Stream blocks during the first call, and returns that
+// call's error. The caller must close the result.
 func Stream(m Meta, content io.WriterTo) (io.ReadCloser, int64, error) {
 	size, err := content.WriteTo(io.Discard)
 	if err != nil {

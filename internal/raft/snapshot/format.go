@@ -33,7 +33,8 @@ func header(index, term uint64) (b []byte, sum uint32) {
 	return binary.LittleEndian.AppendUint32(b, sum), sum
 }
 
-// parseHeader checks a header of the right length; what describes damage.
+// parseHeader checks a header that has the right length. If the header is damaged, the result named
+// what describes the damage.
 func parseHeader(b []byte, version uint32, m Meta) (sum uint32, what string, err error) {
 	sum = binary.LittleEndian.Uint32(b[headerBytes-4:])
 	if string(b[:len(magic)]) != magic || extend(0, b[:headerBytes-4]) != sum {

@@ -48,7 +48,8 @@ func OpenLatest(fs disk.FS, dir string, version uint32) (*Reader, Meta, error) {
 	return nil, Meta{}, fmt.Errorf("snapshot: none in %s: %w", dir, os.ErrNotExist)
 }
 
-// Read implements io.Reader. Damage is a *DamageError, a file of another release an error that wraps [ErrVersion].
+// Read implements io.Reader. It returns a *DamageError if the file is damaged, and an error that
+// wraps [ErrVersion] if another release wrote it.
 func (r *Reader) Read(p []byte) (int, error) {
 	for len(r.rest) == 0 && len(p) > 0 {
 		if r.err != nil {
@@ -68,7 +69,7 @@ func (r *Reader) Close() error { return r.close() }
 type source struct {
 	f        disk.File
 	m        Meta
-	version  uint32 // that the file must have
+	version  uint32 // the version that the file must have
 	received bool
 	offset   int64 // of the next block; 0 before the header
 	block    []byte

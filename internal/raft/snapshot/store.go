@@ -46,7 +46,7 @@ func parseName(name string) (m Meta, ok bool) {
 }
 
 // OpenStore opens the snapshots in dir, which it creates if necessary, and removes unfinished
-// ones. It does not read them, so damage is detected later. The caller must lock dir.
+// snapshots. It does not read the files, so damage is detected later. The caller must lock dir.
 func OpenStore(fs disk.FS, dir string) (*Store, error) {
 	s := &Store{fs: fs, dir: dir, inUse: map[Meta]int{}}
 	if err := s.load(); err != nil {
@@ -182,8 +182,8 @@ func (s *Store) forget(m Meta) {
 	}
 }
 
-// Prune removes all snapshots but the newest ones, of which it keeps that many and at least one. It
-// also keeps those that are open; the next Prune removes them.
+// Prune keeps the given number of the newest snapshots, but at least one, and removes the rest. It
+// also keeps snapshots that are open; a later Prune removes them.
 func (s *Store) Prune(keep int) error {
 	s.mu.Lock()
 	var victims []Meta

@@ -43,7 +43,7 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 // Commit fails and the snapshot may still be there after a restart. Later calls return os.ErrClosed.
 func (w *Writer) Commit() error {
 	w.blocks.finish()
-	return w.d.commit() // or return the first error of a write
+	return w.d.commit() // returns the first error of a write, if any
 }
 
 // Abort removes the snapshot. After Commit it does nothing.
@@ -108,11 +108,13 @@ func (r *Receiver) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Content returns a [Reader] of the snapshot's content, always the same one, so that the state can be restored before Commit.
-// It waits for what has not arrived yet, until Commit or Abort.
+// Content returns a [Reader] of the snapshot's content, so that the state can be restored before
+// Commit. All calls return the same Reader. Reads wait for data that has not arrived yet, until
+// Commit or Abort.
 func (r *Receiver) Content() io.Reader { return r.content }
 
-// Commit verifies what was not read from Content yet, and then does the same as [Writer.Commit]. Damage is a *DamageError.
+// Commit verifies what was not read from Content yet, and then does the same as [Writer.Commit]. It
+// returns a *DamageError if the file is damaged.
 func (r *Receiver) Commit() error {
 	if r.d.err == nil && r.d.m.Size < r.m.Size {
 		r.d.err = r.damage(fmt.Sprintf("the file is shorter than announced: %d bytes expected", r.m.Size))

@@ -9,7 +9,7 @@ import (
 type kind uint8
 
 const (
-	kindBegin   kind = 1 + iota // the first of a segment: the state at its beginning
+	kindBegin   kind = 1 + iota // first batch of a segment, with the state at that point
 	kindReset                   // likewise, and all earlier entries are dropped
 	kindAppend                  // entries, or a state, or both
 	kindCompact                 // entries up to an index are dropped
@@ -117,7 +117,7 @@ func decode(b []byte) (batch, error) {
 	return out, nil
 }
 
-// decoder takes values from rest. Once that is too short it returns zeros.
+// decoder takes values from rest. Once rest is too short, it returns zeros.
 type decoder struct {
 	rest  []byte
 	short bool

@@ -9,9 +9,9 @@
 //	00000003.spare  a former segment, for reuse
 //	00000008.tmp    a new segment that is being filled with zeros
 //
-// Generations count up by one, and each is used once. Segments are prepared in advance and filled with zeros, or with
-// the content of a spare one, because fdatasync is fastest where neither length nor extents change. A file gets its
-// name as a segment only when its header is durable.
+// Generations count up by one, and each is used once. Segments are prepared in advance and filled
+// with zeros, or reuse the content of a spare segment, because fdatasync is fastest where neither
+// length nor extents change. A file gets its name as a segment only when its header is durable.
 //
 // # Sectors
 //
@@ -19,7 +19,7 @@
 //
 //	"kith-wal" | version, 4 bytes | generation, 4 | number of sectors, 4 | zeros | CRC-32C, 4
 //
-// The others hold batches. A batch is what one call writes. It begins with a new sector and
+// The other sectors hold batches. A batch is what one call writes. It begins with a new sector and
 // fills as many as it needs:
 //
 //	CRC-32C, 4 bytes | generation, 4 | mark, 4 | 500 bytes of the batch, or zeros after its end
@@ -41,10 +41,11 @@
 //	           term | type, 1 | length of the data | data          (numbers without a length are varints)
 //	4 compact  index and term of the entry before the first, 16
 //
-// Every segment begins with a batch of kind begin or reset, which repeats the state, so that earlier segments can be
-// removed: oldest first, when all their entries are compacted or overwritten. A batch has at most 1 GiB; one that
-// does not fit into a segment gets a longer one. The last 8 sectors of a segment are reserved for batches of kind
-// compact, so that a full disk does not prevent the log from freeing space.
+// Every segment begins with a batch of kind begin or reset, which repeats the state, so that
+// earlier segments can be removed: oldest first, when all their entries are compacted or
+// overwritten. A batch has at most 1 GiB; a batch that does not fit into a segment gets a longer
+// segment. The last 8 sectors of a segment are reserved for batches of kind compact, so that a full
+// disk does not prevent the log from freeing space.
 //
 // # A torn tail is not damage
 //
@@ -55,8 +56,8 @@
 //	stale     if it is all zeros, or the checksum is right and the generation an older one
 //	damaged   otherwise
 //
-// A batch was acknowledged only after all of its sectors were on the disk, and all before it. Where
-// no complete batch begins, the reader decides:
+// A batch was acknowledged only after all of its sectors were on the disk, and all earlier batches
+// too. Where no complete batch begins, the reader decides:
 //
 //   - One of the batch's sectors is stale: the batch was never acknowledged, nor anything after it.
 //     This is the end of the log. If current sectors follow, the tail is torn: they are overwritten
@@ -70,9 +71,9 @@
 // Anything that is missing elsewhere is damage. The generation in each sector prevents old content
 // of a reused file from being read as a part of the log (S4).
 //
-// Two cases cannot be recognised. If a disk loses exactly the last sectors that it had confirmed, as a
-// whole, they look as if they had never been written. And if a disk can tear sectors, the log may be
-// refused where a cut would have been right.
+// Two cases cannot be recognised. If a disk loses exactly the last sectors that it had confirmed,
+// as a whole, they look as if they had never been written. And if a disk can tear sectors, the log
+// may be refused although truncating it would have been correct.
 //
 // # After a failure
 //
@@ -96,5 +97,6 @@
 //     successful sync, writes all of them again, and continues only after a successful sync. Any
 //     other error of a sync is final.
 //
-// [Open] does the same with what an earlier process may have left without a successful sync.
+// [Open] also rewrites and syncs any data that an earlier process may have left without a
+// successful sync.
 package wal

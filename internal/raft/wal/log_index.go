@@ -10,7 +10,7 @@ type logIndex struct {
 	segments []*segment // oldest first; the last one is written to
 }
 
-// admits returns why a batch of entries cannot be appended, nil if it can.
+// admits returns an error if a batch of entries cannot be appended.
 func (g *logIndex) admits(entries []Entry) error {
 	if len(entries) == 0 {
 		return nil
@@ -52,13 +52,14 @@ func (g *logIndex) forget(last uint64) {
 	}
 }
 
-// reset drops all entries; the next one follows base.
+// reset drops all entries; the next entry follows base.
 func (g *logIndex) reset(base position, st State) {
 	g.forget(0)
 	g.base, g.last, g.state = base, base.index, st
 }
 
-// unneeded returns the oldest segments that have no entries of the log, except for the last one.
+// unneeded returns the oldest segments that contain no current entries. It never includes the last
+// segment.
 func (g *logIndex) unneeded() []*segment {
 	n := 0
 	for n < len(g.segments)-1 && g.segments[n].last <= g.base.index {

@@ -14,12 +14,13 @@ type Recovered struct {
 	State       State
 }
 
-// Open opens the log in dir, or creates it, and returns its content. It cuts off an unfinished
-// batch, as a crash leaves one, and makes the rest durable.
+// Open opens the log in dir, or creates it, and returns its content. It discards an unfinished
+// batch that a crash has left, and makes the rest durable.
 //
-// A log that no crash can leave like this is a *DamageError, one of another release an error that wraps [ErrVersion];
-// the files are then unchanged. An error that wraps [ErrFailed] is a sync that failed. The caller must lock dir
-// (disk.FS.Lock), and must not open a log again that has failed (S3, S4).
+// Open returns a *DamageError for damage that no crash can explain, and an error that wraps
+// [ErrVersion] if another release wrote the log. In both cases the files are unchanged. An error
+// that wraps [ErrFailed] means that a sync failed. The caller must lock dir (disk.FS.Lock), and
+// must not reopen a log that has failed (S3, S4).
 func Open(fs disk.FS, dir string, opts Options) (*Log, *Recovered, error) {
 	l := &Log{
 		opts: opts.withDefaults(),
@@ -46,7 +47,8 @@ func Open(fs disk.FS, dir string, opts Options) (*Log, *Recovered, error) {
 
 // Read returns the content of a log without changing its files, which must have the given version.
 // Versions 1 and 2 differ only in the data of their entries. An unfinished batch is left out. The
-// errors are those of [Open]; one that matches os.ErrNotExist means that there is no directory.
+// errors are those of [Open]. An error that matches os.ErrNotExist means that the directory is
+// missing.
 func Read(fs disk.FS, dir string, version uint32) (*Recovered, error) {
 	l := &Log{dir: segmentDir{fs: fs, name: dir, version: version}}
 	found, err := l.listFiles()
@@ -92,13 +94,14 @@ func (l *Log) recover() (*Recovered, error) {
 // files are the log's files in the directory.
 type files struct {
 	segments  []*segment // with consecutive generations, oldest first
-	forgotten []string   // older ones, which were removed before
+	forgotten []string   // older segments, which had already been removed
 	spares    []*segment
 	temps     []string
 }
 
-// listFiles lists the directory. Segments are removed oldest first, but after a crash an older one may be back while
-// a later one is gone. So those before a gap were removed; if not, reading the others fails.
+// listFiles lists the directory. Segments are removed oldest first, but after a crash an older
+// segment may reappear while a later one stays removed. So listFiles treats all segments before a
+// gap as removed. If they were still needed, reading the remaining segments fails.
 func (l *Log) listFiles() (files, error) {
 	names, err := l.dir.fs.List(l.dir.name)
 	if err != nil {
@@ -132,8 +135,10 @@ func (l *Log) listFiles() (files, error) {
 	return found, nil
 }
 
-// read reads the segments in order: those with content go to the logIndex, empty ones, which can only be at the end,
-// to l.ready. It returns where the log ends, and where it is torn: there, or in the empty segment after it.
+// read reads the segments in order. It adds the segments with content to the logIndex, and the
+// empty segments, which can only be at the end, to l.ready. It returns where the log ends, and
+// where a torn batch must be cut off. The torn batch is either at that end, or in the empty segment
+// after it.
 func (l *Log) read(segments []*segment, r *replay) (end, cut tail, err error) {
 	for _, seg := range segments {
 		s, err := l.dir.scan(seg, r.buffer)
@@ -145,7 +150,7 @@ func (l *Log) read(segments []*segment, r *replay) (end, cut tail, err error) {
 		if err != nil {
 			return tail{}, tail{}, err
 		}
-		if t.written > 1 { // then all before it was whole and synced
+		if t.written > 1 { // then all earlier segments were complete and synced
 			if cut.segment != nil {
 				return tail{}, tail{}, &DamageError{File: cut.segment.path, Offset: cut.offset(), What: "a batch is unfinished, but there are later ones"}
 			}
@@ -168,7 +173,8 @@ func (l *Log) read(segments []*segment, r *replay) (end, cut tail, err error) {
 	return end, cut, r.finish()
 }
 
-// wipe overwrites an unfinished batch with zeros, durably, so that it is never read as a part of later ones.
+// wipe overwrites an unfinished batch with zeros, durably, so that it is never read as a part of
+// later batches.
 func (l *Log) wipe(t tail) error {
 	f, err := l.dir.fs.Open(t.segment.path)
 	if err != nil {
@@ -194,8 +200,9 @@ func (l *Log) wipe(t tail) error {
 	}
 }
 
-// resume prepares the last segment for writing. What it holds may have been written by a process that died before it
-// synced, or whose sync failed. Then a sync alone proves nothing, so the content is written again.
+// resume prepares the last segment for writing. Its content may have been written by a process that
+// died before it synced, or whose sync failed. Then a sync alone proves nothing, so the content is
+// written again.
 func (l *Log) resume(end tail, chain uint32) error {
 	if end.segment == nil {
 		return nil
@@ -236,7 +243,7 @@ func (l *Log) cleanUp(found files) error {
 	}
 	l.release()
 	if len(l.ready) > 0 {
-		l.dir.open(l.ready[0]) // best effort: next opens it otherwise
+		l.dir.open(l.ready[0]) // best effort: Log.next opens it otherwise
 	}
 	return nil
 }

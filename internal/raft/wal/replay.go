@@ -14,7 +14,7 @@ type scan struct {
 	sectors []byte // the whole file
 }
 
-// scan reads a segment's file into buffer if that is large enough.
+// scan reads a segment's file into buffer if the buffer is large enough.
 func (d segmentDir) scan(seg *segment, buffer []byte) (scan, error) {
 	f, err := d.fs.Open(seg.path)
 	if err != nil {
@@ -44,8 +44,9 @@ func (s scan) damage(number int, format string, args ...any) error {
 	return &DamageError{File: s.path, Offset: int64(number) * sectorSize, What: fmt.Sprintf(format, args...)}
 }
 
-// batch returns the batch that begins at a sector, and the sector after it. It returns nil at the end of the log:
-// where a sector of the batch is stale. If none is, but not all are valid, that is damage.
+// batch returns the batch that begins at a sector, and the number of the sector after it. It
+// returns nil at the end of the log, that is, if one of the batch's sectors is stale. If no sector
+// is stale but some are invalid, it reports damage.
 func (s scan) batch(at int) (payload []byte, next int, err error) {
 	if at == s.segment.sectors {
 		return nil, at, nil
@@ -84,8 +85,9 @@ func (s scan) batch(at int) (payload []byte, next int, err error) {
 	return payload, next, nil
 }
 
-// written returns the number of the sector after the last current one, from the end of the log on. If
-// one of them begins a batch that says that the log was durable beyond this end, sectors were lost.
+// written scans the sectors after the end of the log, and returns the number of the sector after
+// the last current sector. If a batch there says that the log was durable beyond this end, sectors
+// were lost, and written reports damage.
 func (s scan) written(from int) (int, error) {
 	end := from
 	for n := from; n < s.segment.sectors; n++ {
@@ -161,7 +163,7 @@ func (r *replay) segment(s scan) (tail, error) {
 	return tail{s.segment, at, written, slices.Clone(s.sectors[synced*sectorSize : at*sectorSize])}, nil
 }
 
-// apply applies a batch; first is whether it is the first of its segment.
+// apply applies a batch. first is true for the first batch of a segment.
 func (r *replay) apply(b batch, seg *segment, first bool) error {
 	if begins := b.kind == kindBegin || b.kind == kindReset; begins != first {
 		return fmt.Errorf("unexpected batch of kind %d", b.kind)
@@ -202,7 +204,8 @@ func (r *replay) apply(b batch, seg *segment, first bool) error {
 	return nil
 }
 
-// begin applies the first batch of a segment: the oldest one sets the state, and in others it must agree.
+// begin applies the first batch of a segment. In the oldest segment, that batch sets the state. In
+// all other segments, it must agree with the state so far.
 func (r *replay) begin(b batch, oldest bool) error {
 	switch {
 	case !oldest && (b.base != r.base || b.last != r.last || *b.state != r.state):

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// rotate begins the next segment with a batch of kind k that holds the log's state, followed by the batch in
-// l.payload, if any. It syncs the current segment first, so that only the last one can have a torn end.
+// rotate begins the next segment with a batch of kind k that holds the log's state, followed by the
+// batch in l.payload, if any. It syncs the current segment first, so that only the last segment can
+// have a torn tail.
 func (l *Log) rotate(k kind, last uint64, base position, st State) error {
 	begin := appendBegin(appendHead(nil, k), uint32(l.at), last, base, st)
 	next, err := l.next(1 + sectorsFor(len(begin)) + sectorsFor(len(l.payload)) + reserve)
@@ -30,8 +31,8 @@ func (l *Log) rotate(k kind, last uint64, base position, st State) error {
 	return l.put(false)
 }
 
-// leaveSegment closes the current segment, unless it is among the next to become a spare: those stay
-// open, so that the log can continue while no file can be opened.
+// leaveSegment closes the current segment, unless it will soon become a spare. Such segments stay
+// open, so that the log can continue even if no file can be opened.
 func (l *Log) leaveSegment() {
 	if len(l.segments) == 0 {
 		return
@@ -47,8 +48,8 @@ func (l *Log) leaveSegment() {
 	}
 }
 
-// next returns the next segment, open, with at least that many sectors. It stays first in l.ready.
-// If there is none it waits.
+// next returns the next segment, which is open and has at least the given number of sectors. The
+// segment stays first in l.ready. If there is no such segment, next waits.
 func (l *Log) next(sectors int) (*segment, error) {
 	for {
 		seg, err := l.prepared(sectors)
@@ -71,7 +72,7 @@ func (l *Log) prepared(sectors int) (*segment, error) {
 		if seg.sectors >= sectors {
 			return seg, l.dir.open(seg)
 		}
-		// A longer one replaces it under the same name.
+		// A longer segment replaces it under the same name.
 		seg.close()
 		generation = seg.generation
 	}
@@ -120,7 +121,7 @@ func (l *Log) takeSpare() *segment {
 // retryInterval is the time between two attempts to prepare a segment in the background.
 const retryInterval = 100 * time.Millisecond
 
-// prepareAhead starts to prepare the next segment when half of this one is used.
+// prepareAhead starts to prepare the next segment when half of the current segment is used.
 func (l *Log) prepareAhead() {
 	if l.opts.Foreground || len(l.ready) > 0 || 2*l.at < l.current().sectors {
 		return

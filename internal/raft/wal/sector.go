@@ -13,14 +13,14 @@ const (
 	sectorSize  = 512
 	sectorHead  = 12
 	sectorRoom  = sectorSize - sectorHead
-	firstOfMany = 1 << 31 // in the mark: a batch begins here; the rest counts its bytes from here on
+	firstOfMany = 1 << 31 // in the mark: a batch begins here; the other bits count its remaining bytes
 )
 
 // condition is the condition of a sector.
 type condition int
 
 const (
-	damaged condition = iota // neither of the others, which no crash explains
+	damaged condition = iota // neither stale nor current; no crash explains that
 	stale                    // not written in this generation: zeros, or of an older one
 	current                  // written in this generation
 )
@@ -30,8 +30,8 @@ func checksum(sector []byte, number int) uint32 {
 	return crc32.Update(uint32(number), crc32.MakeTable(crc32.Castagnoli), sector[4:sectorSize])
 }
 
-// inspect returns the condition of a sector, and of a current one whether it is the first of its
-// batch and how many bytes of the batch are left from here on.
+// inspect returns the condition of a sector. For a current sector, it also returns whether the
+// sector begins a batch, and how many bytes of the batch remain from this sector on.
 func inspect(sector []byte, number int, generation uint32) (c condition, first bool, left int) {
 	if binary.LittleEndian.Uint32(sector) != checksum(sector, number) {
 		if allZero(sector) {

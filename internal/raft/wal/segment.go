@@ -165,10 +165,11 @@ func (d segmentDir) open(seg *segment) error {
 	return err
 }
 
-// rename gives a segment's file the name for a suffix, which is not durable yet. A file that is
-// open stays open, under its new name if there is a descriptor for that. On Windows it is closed.
+// rename gives a segment's file the name with the given suffix. The new name is not durable yet. An
+// open file stays open, and is reopened under its new name if a file descriptor is available. On
+// Windows, the file is closed.
 func (d segmentDir) rename(seg *segment, suffix string) error {
-	if runtime.GOOS == "windows" { // which renames no open files
+	if runtime.GOOS == "windows" { // Windows cannot rename open files
 		seg.close()
 	}
 	to := d.path(seg.generation, suffix)
@@ -185,9 +186,9 @@ func (d segmentDir) rename(seg *segment, suffix string) error {
 	return nil
 }
 
-// make prepares a segment from a spare one, which is open, or from a new file if that is nil. It
-// leaves the file open if rename does. The file gets its name only when its content is durable.
-// After an error the spare one is removed, and the log unchanged.
+// make prepares a segment from an open spare segment, or from a new file if spare is nil. The file
+// stays open under the same conditions as in rename. It gets its name only when its content is
+// durable. After an error, the spare segment is removed, and the log is unchanged.
 func (d segmentDir) make(generation uint32, spare *segment, sectors int) (*segment, error) {
 	seg := &segment{generation: generation, path: d.path(generation, tempSuffix), sectors: sectors}
 	if spare != nil {
@@ -237,8 +238,8 @@ func (d segmentDir) prepare(seg *segment) error {
 }
 
 // fill writes zeros from one offset to another. It syncs them in small parts, so that syncs of the
-// log do not wait long. It writes even smaller ones, because Linux caches a file in units as large as
-// the writes that created them, and walks the whole unit for each later write and sync.
+// log do not wait long. Its writes are even smaller, because Linux caches a file in units as large
+// as the writes that created them, and walks the whole unit for each later write and sync.
 func fill(f disk.File, from, to int64) error {
 	zeros := make([]byte, max(0, min(fillWrite, to-from)))
 	for synced := from; from < to; {

@@ -13,18 +13,18 @@ const SlowSync = 100 * time.Millisecond
 type Stats struct {
 	First, Last uint64        // indexes of the entries held; First is Last+1 when there are none
 	Segments    int           // files that hold parts of the log
-	DiskBytes   int64         // of those, prepared ones and spare ones
+	DiskBytes   int64         // of these files, plus prepared and spare segments
 	SyncP50     time.Duration // of the last 1024 syncs; 0 before the first
 	SyncP99     time.Duration
 	Syncs       uint64        // since the log was opened
-	SyncTime    time.Duration // that they took together
+	SyncTime    time.Duration // the total time of these syncs
 	SlowSyncs   uint64        // those that took more than SlowSync
 }
 
 // statsKeeper keeps a copy of the log's statistics, so that [Log.Stats] does not wait for the disk.
 type statsKeeper struct {
 	mu     sync.Mutex // guards the fields below
-	latest Stats      // without those of syncs
+	latest Stats      // without the statistics of syncs
 	recent [1024]time.Duration
 	syncs  int
 	slow   uint64

@@ -88,13 +88,16 @@ type madeSegment struct {
 const (
 	// maxSpares limits the segments that are kept for reuse, and the files that are kept open for that.
 	maxSpares = 4
-	// maxKept limits the buffers that are kept from one batch to the next, and what is written without a sync.
+	// maxKept limits the size of the buffers that are kept between batches, and the bytes that are
+	// written without a sync.
 	maxKept = 4 << 20
 )
 
-// Append writes a batch: a new state unless st is nil, and entries, in order and without a gap. They follow the last
-// one, or replace those from the first one's index on. With sync, the batch and all before it are durable when Append
-// returns nil. Without, it survives a crash of the process and possibly a loss of power, and is never kept in part.
+// Append writes a batch with a new state, unless st is nil, and with entries. The entries must be
+// in order and without a gap. They follow the log's last entry, or replace the existing entries
+// from their first index on. If sync is true, this batch and all earlier batches are durable when
+// Append returns nil. Otherwise the batch survives a crash of the process, but may be lost in a
+// power failure. A batch is never kept in part.
 //
 // After an error that wraps [ErrFailed] the batch may be in the log or not; after
 // any other error it is not. The log keeps no reference to entries or their data.
@@ -128,8 +131,8 @@ func (l *Log) Append(st *State, entries []Entry, sync bool) error {
 	return nil
 }
 
-// Compact drops the entries up to that index and term, durably, because a snapshot has them. It does nothing for an
-// index that was compacted before; one beyond the last entry is an error.
+// Compact drops the entries up to that index and term, durably, because a snapshot has them. It
+// does nothing for an index that was compacted before. An index beyond the last entry is an error.
 func (l *Log) Compact(index, term uint64) error {
 	if err := l.enter(); err != nil {
 		return err
@@ -154,7 +157,8 @@ func (l *Log) Compact(index, term uint64) error {
 	return nil
 }
 
-// Reset drops all entries, durably. The next one follows that index and term, up to which a snapshot holds the state.
+// Reset drops all entries, durably. The next entry follows the given index and term. A snapshot
+// must hold the state up to that entry.
 func (l *Log) Reset(index, term uint64, st State) error {
 	if err := l.enter(); err != nil {
 		return err
@@ -176,7 +180,7 @@ func (l *Log) Reset(index, term uint64, st State) error {
 // Stats describes the log. It does not wait for the disk.
 func (l *Log) Stats() Stats { return l.stats.get() }
 
-// Close syncs the log and closes its files. A second Close returns the error of the first one.
+// Close syncs the log and closes its files. A second Close returns the error of the first call.
 func (l *Log) Close() error {
 	l.turn <- struct{}{}
 	defer func() { <-l.turn }()
@@ -192,7 +196,8 @@ func (l *Log) Close() error {
 	return l.closeErr
 }
 
-// closeFiles closes all files. Only the error of the current segment's matters: the others are durable.
+// closeFiles closes all files. Only an error from the current segment matters, because the other
+// segments are already durable.
 func (l *Log) closeFiles() (err error) {
 	l.workers.Wait()
 	if l.preparing {
@@ -244,7 +249,8 @@ func (l *Log) fail(err error) error {
 // segments when the disk is full.
 const reserve = 8
 
-// write writes the batch in l.payload. It begins the next segment unless free sectors remain in this one.
+// write writes the batch in l.payload. It begins the next segment if the batch would leave fewer
+// than free sectors unused in the current segment.
 func (l *Log) write(free int, sync bool) error {
 	if len(l.segments) == 0 || l.at+sectorsFor(len(l.payload))+free > l.current().sectors {
 		return l.rotate(kindBegin, l.last, l.base, l.state)

@@ -6,8 +6,8 @@
 // A node whose state directory is elsewhere creates a run directory in that parent, which only
 // points to its home.
 //
-// A run directory is locked while its node runs. It is removed when the node ends or, after a
-// crash, by the next node that creates one.
+// A run directory is locked while its node runs. It is removed when the node ends. After a crash,
+// the next node that creates a run directory removes it.
 package apidir
 
 import (
@@ -28,7 +28,7 @@ import (
 const (
 	// SocketFile is the unix socket, which grants all rights.
 	SocketFile = "http.sock"
-	// TokenFile has the token for TCP, if the server has made one.
+	// TokenFile has the token for TCP, if the server has generated a token.
 	TokenFile = "http.token"
 
 	// urlFile contains Entry.URL, followed by socketOnly if Entry.SocketOnly is set. The command of
@@ -44,7 +44,7 @@ const (
 
 // Entry describes the API of a node that runs, or has run, on this machine.
 type Entry struct {
-	// Name is the name of the node, and Cluster that of its cluster.
+	// Name is the name of the node, and Cluster is the name of its cluster.
 	Name    string `json:"name"`
 	Cluster string `json:"cluster"`
 	// Peers is the absolute path of its peers file, and Key the fingerprint of its key. Each may be "".
@@ -68,7 +68,8 @@ type Entry struct {
 	Secondary bool `json:"-"`
 }
 
-// Transient reports whether the node's home is a run directory: after a restart it has another one.
+// Transient reports whether the node's home is a run directory: after a restart, the node has a
+// different home.
 func (e Entry) Transient() bool {
 	return strings.HasPrefix(filepath.Base(e.Home), runPrefix) && isUsedRunDir(e.Home)
 }
@@ -148,14 +149,14 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// TempParent returns the directory below temp that has the run directories of this user if the
-// parent of the state directories cannot be written.
+// TempParent returns this user's fallback parent for run directories, below temp. It is used if the
+// parent of the state directories is not writable.
 func TempParent(temp string) string {
 	return filepath.Join(temp, fmt.Sprint("kith-", os.Geteuid()))
 }
 
-// CheckPrivate returns an error unless dir is a directory that no other user can change. Any user
-// could have made the one of [TempParent].
+// CheckPrivate returns an error unless dir is a directory that no other user can change. The check
+// is needed because any user could have created the directory that [TempParent] returns.
 func CheckPrivate(dir string) error {
 	info, err := safefile.Check(dir)
 	if err == nil && (!info.IsDir() || runtime.GOOS != "windows" && info.Mode().Perm()&0o022 != 0) {

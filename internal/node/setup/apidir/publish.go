@@ -29,7 +29,7 @@ type runDir struct {
 	lock io.Closer
 }
 
-// ErrNoDirectory means that a node has no state directory, and cannot create a temporary one.
+// ErrNoDirectory means that a node has no state directory, and cannot create a temporary directory.
 var ErrNoDirectory = errors.New("there is no directory for the socket and the token")
 
 // WriteError means that a file cannot be written, for example because the disk is full.
@@ -205,7 +205,7 @@ func prune(parent string) {
 
 // isUsedRunDir reports whether dir contains files of this package, and no other files. That
 // excludes a new run directory, which its node may be about to lock, and a state directory whose
-// name merely looks like that of a run directory.
+// name merely looks like a run directory's name.
 func isUsedRunDir(dir string) bool {
 	files, err := os.ReadDir(dir)
 	foreign := func(f fs.DirEntry) bool {

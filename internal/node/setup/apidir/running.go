@@ -43,8 +43,8 @@ func NodeDirs(parent string) []string {
 	})
 }
 
-// lockHolder returns the process that a lock file names, if that has the file open. It does not
-// try the lock: a node that starts at that moment would fail.
+// lockHolder returns the process that a lock file names, if that process has the file open. It does
+// not try to take the lock, because a node that starts at that moment would then fail.
 func lockHolder(path string) (process int, ok bool) {
 	text, _ := os.ReadFile(path) // without it there is no number
 	process, err := strconv.Atoi(strings.TrimSpace(string(text)))
