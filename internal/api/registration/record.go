@@ -45,14 +45,14 @@ type Record struct {
 	Labels  map[string]string `json:"labels,omitempty"`
 	// Withdrawn is why the instance takes no requests, "" if it does.
 	Withdrawn string `json:"withdrawn,omitempty"`
-	// Fallback lets callers try a withdrawn instance if no other serves.
+	// Fallback lets callers try a withdrawn instance if no other instance is serving.
 	Fallback bool `json:"fallback,omitempty"`
-	// Since is when it began to serve, or withdrew, by its own clock. It is optional.
+	// Since is when the instance began to serve, or withdrew, by its own clock. It is optional.
 	Since time.Time `json:"since,omitzero"`
 }
 
 // New returns the record of an instance that serves, with its address in canonical form and a copy
-// of the labels, or what is wrong with them.
+// of the labels. It returns an error if the address or the labels are invalid.
 func New(address string, labels map[string]string) (Record, error) {
 	canonical, err := parseAddress(address)
 	if err != nil {
@@ -70,8 +70,8 @@ func (r Record) Encode() []byte {
 	return data
 }
 
-// Decode returns the record in the data of a member, or why that is not a valid one. It ignores
-// unknown fields.
+// Decode returns the record in the data of a member, or an error if the data is not a valid record.
+// It ignores unknown fields.
 func Decode(data []byte) (Record, error) {
 	if len(data) > maxRecord {
 		return Record{}, fmt.Errorf("its data has more than %d bytes", maxRecord)
@@ -86,7 +86,7 @@ func Decode(data []byte) (Record, error) {
 	if stored.Withdrawn != "" {
 		r.Withdrawn, r.Fallback = Reason(stored.Withdrawn), stored.Fallback
 	}
-	if year := stored.Since.UTC().Year(); year > 0 && year < 10000 { // others do not encode
+	if year := stored.Since.UTC().Year(); year > 0 && year < 10000 { // other years cannot be encoded
 		r.Since = stored.Since.UTC()
 	}
 	return r, err
@@ -107,7 +107,8 @@ func Reason(text string) string {
 	return line
 }
 
-// CheckName returns what is wrong with the name of a service. Valid names need no escapes in URLs.
+// CheckName returns an error if name is not a valid name for a service. Valid names need no escapes
+// in URLs.
 func CheckName(name string) error {
 	if len(name) > maxName || !serviceName.MatchString(name) {
 		const format = `the name of a service needs 1 to %d letters, digits, ".", "_" or "-", and begins with a letter or digit`
@@ -116,7 +117,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// parseAddress returns the canonical form of host:port. An error continues "the address ...".
+// parseAddress returns the canonical form of host:port. The text of an error completes the sentence
+// "the address ...".
 func parseAddress(address string) (string, error) {
 	host, portText, err := net.SplitHostPort(address)
 	if err != nil || strings.Contains(address, "/") {

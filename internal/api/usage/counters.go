@@ -21,8 +21,8 @@ const (
 type Queue struct {
 	// Waiting is the length of the queue.
 	Waiting atomic.Int64
-	// Admitted work has passed the queue, Dropped work has lost its caller, and Refused work has found
-	// the queue too long.
+	// Admitted counts the work that has passed the queue. Dropped counts the work whose caller gave
+	// up, and Refused the work that arrived when the queue was too long.
 	Admitted, Dropped, Refused atomic.Uint64
 	// WaitTime is the sum of the nanoseconds that admitted work has waited.
 	WaitTime atomic.Int64

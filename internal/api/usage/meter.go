@@ -10,8 +10,9 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-// Header, with any value, asks for a checkup that names the heaviest users. Gateways pass on no headers,
-// so their clients, which may not read keys, cannot ask.
+// Header is a message header that, with any value, asks for a checkup that names the heaviest
+// users. Gateways do not forward headers. So their clients, which may not be allowed to read keys,
+// cannot ask for these names.
 const Header = "kith-usage"
 
 // Meter has the counters of a node. The zero value is ready to use, and safe for concurrent use.
@@ -37,8 +38,8 @@ func Of(replica any) *Meter {
 	return new(Meter)
 }
 
-// AddCommand counts a command that the node was asked to commit, whatever becomes of it. A
-// transaction counts for its first key.
+// AddCommand counts a command that the node was asked to commit, whether or not it succeeds. A
+// transaction is attributed to its first key.
 func (m *Meter) AddCommand(cmd *statepb.Command) {
 	ops, bytes := cmd.GetTxn().GetThen(), 0
 	if len(ops) == 0 {
@@ -54,8 +55,8 @@ func (m *Meter) AddCommand(cmd *statepb.Command) {
 	}
 }
 
-// AddKey counts a call about a key, or a listing of a prefix. It counts for the first two levels of
-// the key, because either may be the one that many keys share.
+// AddKey counts a call about a key, or a listing of a prefix. The call is attributed to each of the
+// key's first two levels, because either level may be the prefix that many keys share.
 func (m *Meter) AddKey(key string, bytes int) {
 	if shard, ok := shardOfJournal(key); ok {
 		m.Shards.Add(shard, bytes)

@@ -17,7 +17,7 @@ const (
 	Period  = 10 * time.Second
 	periods = int(time.Minute / Period)
 
-	maxNames     = 128 // that a period counts
+	maxNames     = 128 // names that one period tracks
 	maxNameBytes = 200
 	sampleRate   = 8
 	topNames     = 10
@@ -42,7 +42,8 @@ type counter struct {
 // Add counts one call. It does not retain name.
 func (r *Ranking) Add(name string, bytes int) { r.add(name, 1, int64(bytes)) }
 
-// Sample is Add for calls that take only microseconds. It counts one in sampleRate, that many times.
+// Sample is Add for calls that take only microseconds. It records one in sampleRate calls, with
+// sampleRate times the weight.
 func (r *Ranking) Sample(name string, bytes int) {
 	if rand.N(sampleRate) == 0 {
 		r.add(name, sampleRate, sampleRate*int64(bytes))

@@ -103,8 +103,9 @@ type unknownError struct{ error }
 
 func (e unknownError) Unwrap() []error { return []error{e.error, ErrUnknown} }
 
-// With returns err as an *Error about op and name. It keeps the outcome and the hint of an *Error, and gives others the outcome
-// otherwise. It returns nil for nil.
+// With returns err as an *Error about op and name. If err is an *Error, the result keeps its
+// outcome and hint. Any other error gets the outcome in the argument otherwise. With returns nil
+// for nil.
 func With(op, name string, err error, otherwise Outcome) error {
 	if err == nil {
 		return nil
@@ -115,7 +116,8 @@ func With(op, name string, err error, otherwise Outcome) error {
 	return &Error{Op: op, Name: name, Outcome: otherwise, Err: err}
 }
 
-// Exactly is With that replaces the outcome of an *Error. Use it if err may be the cause of a context.
+// Exactly is like With, but always sets the outcome to o. Use it if err may be the cause of a
+// context.
 func Exactly(op, name string, err error, o Outcome) error {
 	err = With(op, name, err, o)
 	if e, ok := err.(*Error); ok {
@@ -124,9 +126,9 @@ func Exactly(op, name string, err error, o Outcome) error {
 	return err
 }
 
-// AtLeast returns err with the outcome o, unless it is an *Error with a higher one, in the order
-// NotDone, Unknown, Done. Use it when err is that of a later step or attempt, and an earlier one
-// has had the outcome o. It returns nil for nil.
+// AtLeast returns err with the outcome o, unless err is an *Error with a higher outcome. The order
+// is NotDone, Unknown, Done. Use it when err comes from a later step or attempt, and an earlier
+// step had the outcome o. It returns nil for nil.
 func AtLeast(err error, o Outcome) error {
 	if err == nil {
 		return nil

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Some is [List] for up to nine names. Of more, it has the first five and the number of the others.
+// Some is like [List] for up to nine names. For more names, it returns the first five and the
+// number of the remaining names.
 func Some(names []string) string {
 	const all, first = 9, 5
 	if len(names) <= all {

@@ -1,9 +1,9 @@
 // Package redact keeps secrets out of errors and logs, including secrets that were given in the
 // wrong place or inside a malformed URL.
 //
-// Cluster keys and the credentials in URLs have a known form, so [Text] and [Error] find them in any
-// message. Tokens have none: [Value] and [SecretPath] judge a single input by its looks. All
-// functions are safe for concurrent use.
+// Cluster keys and the credentials in URLs have a known form, so [Text] and [Error] find them in
+// any message. Tokens have no known form, so [Value] and [SecretPath] guess from the appearance of
+// a single input. All functions are safe for concurrent use.
 package redact
 
 import (
@@ -24,7 +24,7 @@ var (
 	// clusterKey also matches a key that was cut off, but not a name such as "kith1-eu-west".
 	clusterKey = regexp.MustCompile(`kith1-[\w-]{16,}`)
 
-	// urlInText also matches a URL that was taken for a path and lost a slash.
+	// urlInText also matches a URL that was treated as a path and lost a slash.
 	urlInText = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*:(//[^\s"]*[@?#]|/[^\s"/]*:[^\s"]*@)[^\s"]*[^\s":,;.)]`)
 
 	uuid      = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
@@ -50,8 +50,8 @@ func hideKeys(s string) string {
 	})
 }
 
-// Replace returns message with shown in place of each occurrence of secret, also where the verb %q
-// has escaped it.
+// Replace replaces each occurrence of secret in message with the string shown, even where the verb
+// %q has escaped the secret.
 func Replace(message, secret, shown string) string {
 	if secret == "" || secret == shown {
 		return message
@@ -105,8 +105,9 @@ func (e *redactedError) Error() string { return e.message }
 
 func (e *redactedError) Unwrap() error { return e.cause }
 
-// Value returns an input, such as an address or the value of a flag, as a message may show it. An
-// input that looks like a generated token becomes [Mask], unless a file has that name.
+// Value returns an input, such as an address or the value of a flag, in a form that is safe to show
+// in a message. An input that looks like a generated token becomes [Mask], unless a file has that
+// name.
 func Value(input string) string {
 	switch {
 	case strings.Contains(input, "://"), strings.Contains(input, ":") && strings.Contains(input, "@"):
@@ -119,8 +120,9 @@ func Value(input string) string {
 	return input
 }
 
-// SecretPath returns the path of a file that holds a secret, as a message may show it. Users often
-// give the secret itself instead, so it returns [Mask] unless path clearly is the name of a file.
+// SecretPath returns the path of a file that holds a secret, in a form that is safe to show in a
+// message. Users often give the secret itself instead, so it returns [Mask] unless path clearly is
+// the name of a file.
 func SecretPath(path string) string {
 	const longestPlainName = 10 // such as "token" or "api-key"
 

@@ -13,7 +13,8 @@ var (
 	scheme   = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
 	hostPort = regexp.MustCompile(`^(\[[\w:.%]*\]|[\w.-]*)(:\d{0,5})?$`)
 
-	// qualifiedHost matches a start that is a host and not a user, so a later "@" is in the path.
+	// qualifiedHost matches text that begins with a host and not a user name, so that a later "@"
+	// is part of the path.
 	qualifiedHost = regexp.MustCompile(`^([\w-]+(\.[\w-]+)+|localhost|\[[\w:.%]+\])(:\d{1,5})?/`)
 )
 
@@ -52,7 +53,7 @@ func ParseURL(text string) (*url.URL, error) {
 
 	u, err := url.Parse(text)
 	if err == nil {
-		// In "redis://:/abc@host" the parser takes the password for a path.
+		// In "redis://:/abc@host" the parser treats the password as a path.
 		if u.User == nil && strings.HasSuffix(u.Host, ":") && strings.Contains(text, "@") {
 			return nil, errors.New("the URL is malformed: " + escape)
 		}

@@ -10,9 +10,10 @@ import (
 // inUseTimeout is how long Listen tries an address that is in use.
 const inUseTimeout = 250 * time.Millisecond
 
-// Listen calls listen, and again for a quarter of a second while the address is in use. It returns
-// the last result. A socket that this process has just closed may still be open in a child process
-// that has not loaded its program yet. If the address stays in use, the error matches ErrInUse.
+// Listen calls listen, and retries for a quarter of a second while the address is in use. It
+// returns the last result. A socket that this process has just closed may still be open in a child
+// process that has not loaded its program yet. If the address stays in use, the error matches
+// ErrInUse.
 func Listen[T any](ctx context.Context, listen func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, inUseTimeout)
 	defer cancel()

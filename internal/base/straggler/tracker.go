@@ -1,4 +1,4 @@
-// Package straggler finds work of the program that was told to stop and has not.
+// Package straggler finds work of the program that was told to stop but is still running.
 package straggler
 
 import (
@@ -38,12 +38,14 @@ type entry struct {
 	stopped bool
 }
 
-// New returns a Tracker for which work is overdue after patience. It logs the first of each name.
+// New returns a Tracker that considers work overdue after patience. It logs the first overdue work
+// of each name.
 func New(log *slog.Logger, patience time.Duration) *Tracker {
 	return &Tracker{log: log, patience: patience, overdue: make(map[string][]*entry)}
 }
 
-// Add notes that work was told to stop just now. Call stopped, at least once, when it has.
+// Add notes that work was told to stop just now. Call stopped, at least once, when the work has
+// stopped.
 func (t *Tracker) Add(name string, cause error) (stopped func()) {
 	if t == nil {
 		return func() {}
@@ -88,7 +90,7 @@ func (t *Tracker) remove(e *entry) {
 // Overdue returns the work that has not stopped in time, sorted by name.
 func (t *Tracker) Overdue() (all []Work) {
 	t.mu.Lock()
-	var causes []error // of the program, perhaps: their methods must not run under the mutex
+	var causes []error // may be the program's errors, whose methods must not run under the mutex
 	for name, entries := range t.overdue {
 		all = append(all, Work{Name: name, Count: len(entries), For: time.Since(entries[0].since)})
 		causes = append(causes, entries[0].cause)

@@ -25,7 +25,8 @@ func newKernelTimer(ctx context.Context) *kernelTimer {
 	return &kernelTimer{file, context.AfterFunc(ctx, func() { file.SetReadDeadline(time.Now()) })}
 }
 
-// sleepUntil never reads the file, which would wake the runtime's monitor. Setting the timer clears it.
+// sleepUntil blocks until the given time. It never reads the timerfd, because a read would wake the
+// runtime's monitor. Setting the timer clears its previous expiry.
 func (k *kernelTimer) sleepUntil(at time.Time) error {
 	raw, err := k.file.SyscallConn()
 	if err != nil {

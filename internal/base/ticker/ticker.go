@@ -1,8 +1,8 @@
 // Package ticker runs frequent periodic work at little cost to an idle process.
 //
-// A timer of Go wakes such a process several times: the poller sleeps in whole milliseconds, the
-// runtime's monitor polls until the timer has run, and a second thread looks for work. A timer of
-// the kernel wakes one thread once, as a packet does.
+// A Go timer wakes such a process several times: the poller sleeps in whole milliseconds, the
+// runtime's monitor polls until the timer has run, and a second thread looks for work. A kernel
+// timer wakes one thread once, as a packet does.
 package ticker
 
 import (
@@ -14,9 +14,10 @@ import (
 )
 
 // Run calls tick in each interval, which must be positive, and blocks until ctx ends. As with a
-// [time.Ticker], one call follows a slow one at once, and further missed ones are dropped.
+// [time.Ticker], the next call follows a slow call at once, and further missed ticks are dropped.
 //
-// On Linux it uses a file descriptor. Without one, and in virtual time, it uses Go's timers.
+// On Linux it uses a file descriptor. If none is available, and in virtual time, it uses Go's
+// timers.
 func Run(ctx context.Context, interval time.Duration, tick func()) {
 	timer := NewTimer(ctx)
 	defer timer.Close()
@@ -27,9 +28,10 @@ func Run(ctx context.Context, interval time.Duration, tick func()) {
 	}
 }
 
-// Shared returns the time until the next instant of a series that the whole process shares. interval
-// must be positive. Goroutines that sleep so long wake the process together, and other processes have
-// another phase. In virtual time, where the nodes share a process, it returns the interval.
+// Shared returns the time until the next tick of a schedule that the whole process shares. interval
+// must be positive. Goroutines that sleep for that time wake the process together, while other
+// processes wake at other moments. In virtual time, where the nodes share a process, Shared returns
+// interval.
 func Shared(interval time.Duration) time.Duration {
 	if wakeup.InVirtualTime() {
 		return interval
@@ -38,8 +40,8 @@ func Shared(interval time.Duration) time.Duration {
 	return interval - now.Sub(now.Truncate(interval))
 }
 
-// Timer sleeps with a timer of the kernel where there is one, which is also more punctual than Go's.
-// It is not safe for concurrent use.
+// Timer sleeps with a kernel timer if one is available, which is also more punctual than a Go
+// timer. It is not safe for concurrent use.
 type Timer struct {
 	ctx    context.Context
 	kernel *kernelTimer // nil if there is none
@@ -61,8 +63,8 @@ func (t Timer) SleepUntil(at time.Time) bool {
 	return t.ctx.Err() == nil
 }
 
-// UsesPoller reports whether a sleep ends as the wait for a packet does: in a busy process, behind
-// all runnable goroutines.
+// UsesPoller reports whether sleeps end through the network poller. In a busy process, the sleeper
+// then waits behind all runnable goroutines, like a goroutine that waits for a packet.
 func (t Timer) UsesPoller() bool { return t.kernel != nil }
 
 // Close releases the timer.

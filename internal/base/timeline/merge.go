@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// sameMoment is how far apart nodes notice the same thing by themselves, such as the failure of a peer.
+// sameMoment is the maximum time between two nodes' independent observations of the same event,
+// such as the failure of a peer.
 const sameMoment = 10 * time.Second
 
-// Merge combines the events of several nodes, oldest first. What several of them noticed becomes one event, with the
-// earliest time and the most detailed cause.
+// Merge combines the events of several nodes, oldest first. If several nodes noticed the same
+// event, it appears once, with the earliest time and the most detailed cause.
 func Merge(nodes ...[]Event) []Event {
 	all := slices.Concat(nodes...)
 	slices.SortStableFunc(all, func(a, b Event) int { return a.Time.Compare(b.Time) })
@@ -41,7 +42,8 @@ func Merge(nodes ...[]Event) []Event {
 	return merged
 }
 
-// same reports whether b, which has the same kind, ID and text, is the event a as another node noticed it.
+// same reports whether b is another node's observation of the event a. Both have the same kind, ID
+// and text.
 func same(a, b Event) bool {
 	if a.ID != "" {
 		return true

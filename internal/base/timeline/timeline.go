@@ -62,7 +62,8 @@ func New(node string, now func() time.Time) *Log {
 	return &Log{node: node, now: now, events: make(map[Kind]*ring), changed: make(chan struct{})}
 }
 
-// Add records an event. It sets the time, and the node unless the event has an ID. It does not block.
+// Add records an event. It sets the event's time. It also sets the node, unless the event has an
+// ID. It does not block.
 func (l *Log) Add(e Event) {
 	if l == nil {
 		return
@@ -95,8 +96,8 @@ func (l *Log) Since(t time.Time) []Event {
 	return events
 }
 
-// after returns the events with higher numbers that happened after t, the highest number, and a channel that is closed
-// when there are more.
+// after returns the events that have a higher number and happened after t. It also returns the
+// highest number, and a channel that is closed when there are more events.
 func (l *Log) after(number uint64, t time.Time) (events []Event, last uint64, more <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

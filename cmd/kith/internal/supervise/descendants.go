@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// markVariable has another value for each job. Descendants inherit it, so it shows their ancestry
-// after their parents have ended.
+// markVariable is an environment variable with a different value for each job. Descendants inherit
+// it, so it identifies their job even after their parents have ended.
 const markVariable = "KITH_ANCESTOR"
 
 // addMark adds a new mark to the environment of cmd, and returns it.
@@ -25,7 +25,7 @@ type descendants struct {
 	marks []string // of the jobs
 
 	known  map[int]processInfo // the processes of the jobs at the last search, by ID
-	groups map[int]bool        // those of the descendants; true if a parent in another group runs
+	groups map[int]bool        // the descendants' groups; true if a parent in another group runs
 	asked  []int               // groups that have received SIGTERM
 }
 

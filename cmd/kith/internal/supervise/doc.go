@@ -26,17 +26,18 @@
 //
 // # Descendants
 //
-// timeout(1) and shells with job control start process groups of their own. On Linux, these end with
-// a job that is interrupted: by a signal, a time limit or a lost lock. After a normal exit they
-// continue. They are found by their parents, and orphans by a variable that they have inherited. Such
-// a group gets SIGTERM when its parent has ended, and SIGKILL together with the job. The holder of a
-// nested kith command is spared: it ends after its watchdog, and must still run its stop script.
+// timeout(1) and shells with job control start process groups of their own. On Linux, these end
+// with a job that is interrupted: by a signal, a time limit or a lost lock. After a normal exit
+// they continue. kith finds them through their parent processes, and finds orphans through an
+// environment variable that they have inherited. Such a group gets SIGTERM when its parent has
+// ended, and SIGKILL together with the job. The holder of a nested kith command is spared: it ends
+// after its watchdog, and must still run its stop script.
 //
 // # Limits
 //
 // A process that leaves its session (setsid) is not ended; that is how a start script starts a
-// daemon, which the stop script stops. Nor is an earlier orphan in another group whose environment
-// is cleared or unreadable. PDEATHSIG does not work for set-user-ID programs. Windows
-// has no process groups, and therefore no watchdog. If a suspend or a hypervisor freezes all
-// processes together, jobs continue late, and only fencing tokens help.
+// daemon, which the stop script stops. A process in another group also survives if it was orphaned
+// earlier, and its environment is cleared or unreadable. PDEATHSIG does not work for set-user-ID
+// programs. Windows has no process groups, and therefore no watchdog. If a suspend or a hypervisor
+// freezes all processes together, jobs continue late, and only fencing tokens help.
 package supervise

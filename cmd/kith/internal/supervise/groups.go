@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// endTimeout is how long jobs have between SIGTERM and SIGKILL while the deadline of the
-	// session is far.
+	// endTimeout is how long jobs have between SIGTERM and SIGKILL unless the deadline of the
+	// session comes sooner.
 	endTimeout = 10 * time.Second
 	// killTimeout is how long the system may take to remove killed processes.
 	killTimeout = 2 * time.Second
@@ -51,7 +51,7 @@ func (t *termination) run() bool {
 			if now > killed+killTimeout {
 				return false
 			}
-			t.descendants.signal(syscall.SIGKILL) // those that were started at the last moment
+			t.descendants.signal(syscall.SIGKILL) // descendants that were started at the last moment
 		case now >= end:
 			t.signalAll(syscall.SIGKILL)
 			killed = now

@@ -54,7 +54,7 @@ func (c Command) process(env []string) *exec.Cmd {
 	return cmd
 }
 
-// job is one of the two things that a supervisor starts.
+// job identifies what a supervisor starts: the start script or the command.
 type job int
 
 const (

@@ -15,8 +15,9 @@ import (
 func shell(line string) *exec.Cmd { return exec.Command("/bin/sh", "-c", line) }
 
 // ShellCommand returns a command that runs a line in the shell, in a process group of its own that
-// gets SIGTERM when ctx ends. It is also a session of its own: Ctrl-C at the terminal reaches kith
-// alone, and a command that asks for a password fails instead of hanging.
+// gets SIGTERM when ctx ends. The command also runs in its own terminal session (setsid), so Ctrl-C
+// at the terminal reaches kith alone, and a command that asks for a password fails instead of
+// hanging.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

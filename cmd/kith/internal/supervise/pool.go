@@ -17,9 +17,9 @@ import (
 )
 
 // Pool runs many commands under one session, each in a process group of its own, such as one for
-// each shard. Like the jobs of a [Supervisor], they end before the session does, also if this
-// process is killed or stopped. They get neither the terminal nor signals. It is safe for
-// concurrent use.
+// each shard. Like the jobs of a [Supervisor], the commands end before the session does, even if
+// this process is killed or stopped. They do not get the terminal, or forwarded signals. A Pool is
+// safe for concurrent use.
 type Pool struct {
 	holder  *Holder
 	session Session
@@ -108,7 +108,7 @@ func (p *Pool) Run(ctx context.Context, cmd *exec.Cmd, limit time.Duration) (*os
 	return state, err
 }
 
-// end ends a process group. running ends with its first process.
+// end ends a process group. The context running ends when the group's first process has ended.
 func (p *Pool) end(running context.Context, group int, d descendants, limit time.Duration) {
 	gone := false // from then on the system may use the number again
 	alive := func() []int {
@@ -134,7 +134,7 @@ func (p *Pool) end(running context.Context, group int, d descendants, limit time
 	}
 }
 
-// addGroup adds a process group to those that the watchdog knows.
+// addGroup registers a process group with the watchdog.
 func (p *Pool) addGroup(group int, mark string) {
 	p.mu.Lock()
 	p.groups[group] = mark

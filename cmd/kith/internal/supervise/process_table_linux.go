@@ -25,7 +25,7 @@ func listProcesses(session int) (all []processInfo) {
 		if its, err := unix.Getsid(id); err != nil || its != session {
 			continue
 		}
-		// To kill(2), the groups 0 and 1 mean other processes.
+		// To kill(2), the group IDs 0 and 1 have special meanings.
 		if p, ok := readProcess(id); ok && p.group > 1 && p.group != ownGroup && p.group != parentGroup {
 			environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", id)) // empty for another user
 			p.mark, p.holder = lookUp(environment, markVariable), lookUp(environment, socketVariable) != ""
@@ -58,7 +58,8 @@ func processIDs() (ids []int) {
 	return ids
 }
 
-// readProcess returns a process without what its environment says, and false if it has ended.
+// readProcess returns a process without the fields that come from its environment. It returns false
+// if the process has ended.
 func readProcess(id int) (processInfo, bool) {
 	// The fields follow "PID (NAME)", where NAME may contain anything.
 	const state, parent, group, started = 0, 1, 2, 19

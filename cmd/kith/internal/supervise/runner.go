@@ -110,7 +110,7 @@ func (r *Runner) endWithContext(ctx context.Context, group int, mark string, exi
 	t.run()
 }
 
-// addGroup adds a process group to those that the watchdog knows.
+// addGroup registers a process group with the watchdog.
 func (r *Runner) addGroup(group int, mark string) {
 	r.mu.Lock()
 	r.groups[group] = mark

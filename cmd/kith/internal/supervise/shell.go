@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// RunShell runs a command of [ShellCommand] and blocks until it has ended. If its context has ended
-// it, the rest of its process group and its descendants have until cmd.WaitDelay after that, and are
-// then killed. Otherwise the processes that it leaves behind continue.
+// RunShell runs a command from [ShellCommand], and blocks until it has ended. If the command's
+// context has ended it, the rest of its process group and its descendants are killed cmd.WaitDelay
+// after the cancellation. Otherwise, any processes that the command leaves behind keep running.
 func RunShell(cmd *exec.Cmd) error {
 	var canceled time.Time // Run waits for the call of Cancel
 	d := descendants{marks: []string{addMark(cmd)}}

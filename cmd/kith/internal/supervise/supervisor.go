@@ -37,7 +37,8 @@ type Session struct {
 	// Grace is the time from the deadline until the cluster ends the session.
 	Grace time.Duration
 
-	// TokenFile is where a newer Token may be, and CAFile has the certificates to trust. Each may be "".
+	// TokenFile is a file that may contain a newer Token, and CAFile has the certificates to trust.
+	// Each may be "".
 	TokenFile, CAFile string
 }
 
@@ -126,7 +127,7 @@ func (s *Supervisor) Run(ctx context.Context) Outcome {
 		return Outcome{Signaled: ctx.Err() != nil, Lost: context.Cause(s.Held)}
 	}
 	defer context.AfterFunc(ctx, func() {
-		if context.Cause(ctx) == context.Canceled { // and not by a signal, which arrives itself
+		if context.Cause(ctx) == context.Canceled { // not by a signal, which the supervisor receives directly
 			s.signals <- syscall.SIGTERM
 		}
 	})()

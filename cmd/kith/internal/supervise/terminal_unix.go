@@ -16,9 +16,10 @@ import (
 // terminal is the terminal at which kith was started. Only the process group in the foreground can
 // use it, which at first is the watchdog's.
 //
-// A job gets the terminal at its start if that is its standard input and output. Otherwise it gets
-// it when the system stops it for trying to use it, because a pager behind kith in a pipeline may
-// need it, too. When the job ends, the watchdog's group gets it back.
+// A job gets the terminal at its start if the terminal is its standard input and output. Otherwise
+// the job gets the terminal only when the system stops it for trying to use the terminal, because a
+// pager after kith in a pipeline may need the terminal too. When the job ends, the watchdog's group
+// gets the terminal back.
 //
 // nil means that there is no terminal; close, reclaim, attach and lendAgain then do nothing.
 type terminal struct {

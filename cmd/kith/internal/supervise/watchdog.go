@@ -10,8 +10,8 @@ import (
 // then runs the rest of its command line.
 const HolderArg = "__holder"
 
-// Watchdog runs the program again as a holder, and ends the jobs of the holder if that is killed
-// or hangs. All fields are required.
+// Watchdog runs the program again as a holder, and ends the jobs of the holder if the holder is
+// killed or hangs. All fields are required.
 type Watchdog struct {
 	// Note prints a warning.
 	Note func(format string, args ...any)
@@ -23,8 +23,8 @@ type Watchdog struct {
 	LostCode int
 }
 
-// Holder is the connection of a holder to its watchdog. A process has at most one, which one
-// [Supervisor] or [Runner] at a time may use. nil means that there is no watchdog.
+// Holder is the connection of a holder to its watchdog. A process has at most one Holder, and only
+// one [Supervisor] or [Runner] may use it at a time. nil means that there is no watchdog.
 type Holder struct {
 	conn          io.Writer
 	orders        <-chan order
@@ -47,7 +47,7 @@ type report struct {
 	Stop   string        `json:"stop"`   // the stop script, "" for none
 	Env    []string      `json:"env"`    // for the stop script
 
-	// TokenFile and CAFile are those of the Session.
+	// TokenFile and CAFile are copied from the Session.
 	TokenFile string `json:"token_file"`
 	CAFile    string `json:"ca_file"`
 	// API, Token and Client are the address and the token of the agent, and the ID of the session.

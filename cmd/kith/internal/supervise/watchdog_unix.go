@@ -91,8 +91,8 @@ func (d Watchdog) startHolder(cmd *exec.Cmd) (*watcher, error) {
 	syscall.CloseOnExec(fds[0])
 	conn := os.NewFile(uintptr(fds[0]), "holder")
 
-	// The holder inherits its end under the same number. ExtraFiles would replace the descriptor 3,
-	// which the caller of kith may have opened for the jobs.
+	// The holder inherits its end of the socket pair under the same descriptor number. ExtraFiles
+	// would replace the descriptor 3, which the caller of kith may have opened for the jobs.
 	defer syscall.Close(fds[1])
 	cmd.Env = append(cmd.Environ(), socketVariable+"="+strconv.Itoa(fds[1]))
 
@@ -162,8 +162,8 @@ func (w *watcher) run() (int, error) {
 	}
 }
 
-// check asks the holder for a report when the deadline of its session is near, and kills it if
-// none arrives.
+// check asks the holder for a report when the deadline of its session is near, and kills the holder
+// if no report arrives.
 func (w *watcher) check() {
 	if w.last.Client == "" || w.clock() < w.deadline-w.last.Grace/2 {
 		return
@@ -211,7 +211,7 @@ func (w *watcher) ended() (int, error) {
 		w.Note(someLeft)
 	}
 
-	if r.Client == "" { // the groups were those of a Runner
+	if r.Client == "" { // the groups belonged to a Runner
 		return exitStatus(w.holder.ProcessState), nil
 	}
 
