@@ -25,8 +25,8 @@ func (f dnsFaults) of(name string) memnet.DNS {
 }
 
 // SilenceDNS makes the lookups of the named nodes hang, or the lookups of all nodes if none is
-// named. It lasts until Heal or another fault of their DNS, also across Restart and Move. It needs a
-// virtual cluster; see also Options.HostNames.
+// named. It lasts until Heal or until another DNS fault replaces it, even across Restart and Move.
+// It needs a virtual cluster; see also Options.HostNames.
 func (c *Cluster) SilenceDNS(names ...string) {
 	c.t.Helper()
 	c.setDNS(memnet.DNS{Silent: true}, names)
@@ -39,13 +39,14 @@ func (c *Cluster) FailDNS(names ...string) {
 }
 
 // FreezeDNS is like [Cluster.SilenceDNS], but lookups keep getting the answers of this moment, as
-// from a cache. Nodes that move keep their old address there, and new ones are unknown.
+// from a cache. A node that moves keeps its old address in these answers, and new nodes are
+// unknown.
 func (c *Cluster) FreezeDNS(names ...string) {
 	c.t.Helper()
 	c.setDNS(memnet.DNS{Names: c.Network().Names()}, names)
 }
 
-// setDNS gives the named nodes, or all, this DNS.
+// setDNS sets the DNS behaviour of the named nodes, or of all nodes if names is empty.
 func (c *Cluster) setDNS(dns memnet.DNS, names []string) {
 	c.t.Helper()
 	c.Network() // fails the test on loopback
@@ -79,9 +80,9 @@ func (c *Cluster) hostOf(name string) *memnet.Host {
 	return host
 }
 
-// Move gives a stopped node a new address, as when a pod is replaced. Its disk and its host name
-// follow, and the old address is silent from now on. Cuts and other faults of the network stay with
-// the old address. It needs a virtual cluster and, unless the node is an observer,
+// Move gives a stopped node a new address, as when a pod is replaced. The node keeps its disk and
+// its host name, and the old address is silent from now on. Cuts and other faults of the network
+// stay with the old address. It needs a virtual cluster and, unless the node is an observer,
 // Options.HostNames.
 func (c *Cluster) Move(name string) {
 	c.t.Helper()

@@ -32,8 +32,8 @@
 //
 // # Half failures
 //
-// A node that half works still answers heartbeats. These faults last until [Cluster.Heal], or the
-// end of the test:
+// In a half failure, a node still answers heartbeats, but cannot do all of its work. These faults
+// last until [Cluster.Heal], or the end of the test:
 //
 //   - network: [Cluster.DropLargePackets], [Cluster.SlowLink], [Cluster.CutBoth],
 //     [Cluster.BlockControlPort] and [Cluster.BlockMessagePort]
@@ -51,9 +51,9 @@
 // Pause, Cut and so on) affect both networks. DropLargePackets, SlowLink and the faults of package
 // memnet affect only gossip and consensus.
 //
-// Tests wait on conditions, not for a fixed time: the Await methods return as soon as theirs holds. If
-// it does not within [Options.Patience], they fail the test and print what each node sees. Nodes log
-// to the test's output. Everything is closed when the test ends.
+// Tests wait on conditions, not for a fixed time: the Await methods return as soon as their
+// condition holds. If it does not hold within [Options.Patience], they fail the test and print what
+// each node sees. Nodes log to the test's output. Everything is closed when the test ends.
 //
 // Nodes are called alpha, bravo, charlie and so on, with PIDs 1, 2, 3.
 package kithtest

@@ -18,7 +18,7 @@ func (c *Cluster) Kill(name string) {
 	if c.network != nil {
 		c.network.Host(c.Addr(name)).Kill() // first, so that it cannot send anything
 		c.messages.Kill(name)
-		c.Disk(name).Kill() // or write
+		c.Disk(name).Kill() // so that it cannot write anything either
 	}
 	node.Close()
 }
@@ -83,8 +83,8 @@ func (c *Cluster) CutBoth(a, b string) {
 	c.Cut(b, a)
 }
 
-// ResetConnections resets all connections of the node called name once, as a firewall does that has
-// lost its state. New ones work. It needs a virtual cluster.
+// ResetConnections resets all connections of the node called name once, like a firewall that has
+// lost its state. New connections work. It needs a virtual cluster.
 func (c *Cluster) ResetConnections(name string) {
 	c.t.Helper()
 	c.Network().Host(c.Addr(name)).ResetConnections()
@@ -93,7 +93,8 @@ func (c *Cluster) ResetConnections(name string) {
 	}
 }
 
-// Partition splits the cluster into the given groups and one more of all other nodes. It needs a virtual cluster.
+// Partition splits the cluster into the given groups plus one group with all other nodes. It needs
+// a virtual cluster.
 func (c *Cluster) Partition(groups ...[]string) {
 	c.t.Helper()
 	var split [][]netip.Addr
@@ -115,8 +116,8 @@ func (c *Cluster) Partition(groups ...[]string) {
 	c.messages.Partition(groups...)
 }
 
-// Heal ends all cuts, partitions and half failures, but not pauses. On loopback there is only
-// BlockLog to end.
+// Heal ends all cuts, partitions and half failures, but not pauses. On loopback, it only ends
+// BlockLog.
 func (c *Cluster) Heal() {
 	c.t.Helper()
 	c.logs.openAll()

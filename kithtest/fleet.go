@@ -15,8 +15,9 @@ import (
 // virtualPort is the message port of virtual nodes.
 const virtualPort = 7318
 
-// Add adds a node with a new name to the peers list of all nodes, and starts it with an empty disk. It
-// does not wait until the cluster has admitted it; Ready does. It becomes a voter or a learner.
+// Add adds a node with a new name to the peers list of all nodes, and starts it with an empty disk.
+// It does not wait until the cluster has admitted it; call Ready for that. The node becomes a voter
+// or a learner.
 func (c *Cluster) Add(name string) *kith.Node {
 	c.t.Helper()
 	c.checkNew(name)

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// SetSchedulingDelay makes the node called name late in all it does, as a program does that keeps
-// all processors busy. Go's scheduler causes about 20 ms for each goroutine that computes on a
-// processor: a second for 50.
+// SetSchedulingDelay delays everything that the named node does, as if its program kept all
+// processors busy. For comparison, Go's scheduler adds about 20 ms for each computing goroutine per
+// processor, so 50 such goroutines cause a delay of one second.
 //
-// A goroutine of the node that waits for the network, a message or an fsync continues one delay
-// after the event, and then finds all that has arrived meanwhile. Go's timers and channels stay
-// punctual, and so do the goroutines of the test.
+// A goroutine of the node that waits for the network, a message or an fsync resumes after the event
+// plus the delay, and then finds everything that has arrived meanwhile. Go's timers and channels
+// are not delayed, and neither are the goroutines of the test.
 //
-// It lasts through restarts, until Heal or a delay of 0, which also end the waits in progress. It
-// needs a virtual cluster.
+// The delay lasts through restarts, until Heal or a call with a delay of 0. Both also end the waits
+// in progress. SetSchedulingDelay needs a virtual cluster.
 func (c *Cluster) SetSchedulingDelay(name string, delay time.Duration) {
 	c.t.Helper()
 	c.Network()  // fails the test on loopback

@@ -14,7 +14,7 @@ func (c *Cluster) BlockLog(name string) {
 	c.logs.block(name)
 }
 
-// logGates decide which nodes can log. The zero value lets all do so.
+// logGates decide which nodes can log. The zero value lets all nodes log.
 type logGates struct {
 	held sync.WaitGroup // the records that a gate has stopped and that are not written yet
 

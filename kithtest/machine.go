@@ -15,7 +15,7 @@ import (
 )
 
 // redial is the time between two attempts of virtual nodes to connect for messages. It is longer
-// than real nodes', so that hours without a peer are simulated quickly.
+// than on real nodes, so that hours without a peer are simulated quickly.
 const redial = 250 * time.Millisecond
 
 // newMessageNetwork returns the network for messages between virtual nodes. Its delays do not change later.

@@ -97,7 +97,8 @@ func (d *Disk) killLocked() {
 	d.runQueue.Release()
 }
 
-// Crash is a loss of power; see the package's documentation. rng decides what of the unsynced changes survives.
+// Crash is a loss of power; see the package's documentation. rng decides which unsynced changes
+// survive.
 func (d *Disk) Crash(rng *rand.Rand) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

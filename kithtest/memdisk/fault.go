@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Hang makes all writes and syncs block, as a device does that has stopped answering. They continue
-// after Heal. After Kill or Crash they fail with ErrGone, and the writes and syncs of the next mount
-// block again.
+// Hang makes all writes and syncs block, like a device that has stopped answering. They continue
+// after Heal. After Kill or Crash they fail with ErrGone, and the writes and syncs of the next
+// mount block again.
 func (d *Disk) Hang() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -24,9 +24,9 @@ func (d *Disk) Fill() {
 	d.full = true
 }
 
-// SetSchedulingDelay makes each sync return one delay after its data is durable, as in a program that
-// keeps all processors busy. A delay of 0 ends that. It also ends the waits in progress, and so do
-// Kill and Crash.
+// SetSchedulingDelay makes each sync wait for the given delay after its data is durable, as in a
+// program that keeps all processors busy. A delay of 0 removes the delay. It also ends the waits in
+// progress, and so do Kill and Crash.
 func (d *Disk) SetSchedulingDelay(delay time.Duration) { d.runQueue.SetDelay(delay) }
 
 // awaitProcessor blocks for one scheduling delay, unless the mount is dead.
@@ -50,7 +50,8 @@ func (d *Disk) Heal() {
 	d.hung, d.full = nil, false
 }
 
-// releaseHungLocked ends the wait of the present operations. Later ones still hang.
+// releaseHungLocked releases the operations that are currently blocked. Later operations still
+// hang.
 func (d *Disk) releaseHungLocked() {
 	if d.hung != nil {
 		close(d.hung)

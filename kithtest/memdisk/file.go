@@ -11,7 +11,7 @@ import (
 // sector is the number of bytes that a device writes atomically.
 const sector = 512
 
-// inode holds the current content of a file and the durable one.
+// inode holds both the current and the durable content of a file.
 type inode struct {
 	now, durable content
 	pending      []change // from durable to now; never modified

@@ -106,7 +106,8 @@ func (c *conn) write(b []byte) (written int, err error) {
 	}
 }
 
-// writeError returns why a write fails. One that the network has woken has met its deadline.
+// writeError returns why a write fails. If the network has woken the write, its deadline is
+// ignored.
 func (c *conn) writeError(woken bool) error {
 	switch {
 	case c.closed:
@@ -121,7 +122,8 @@ func (c *conn) writeError(woken bool) error {
 	return nil
 }
 
-// Close does not block; what was written is still sent, unless there are unread bytes.
+// Close closes the connection. It does not block. Data that was written is still sent, unless this
+// end has unread bytes.
 func (c *conn) Close() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()

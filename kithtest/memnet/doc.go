@@ -13,11 +13,11 @@
 //
 // A program uses a [Host] in place of the operating system's network. A test sets the [Conditions]
 // of the [Network] or of one path ([Network.SetPath]), cuts paths ([Network.Cut],
-// [Network.Partition], [Network.Isolate], [Network.Heal], [Network.HealPath]), lets them half work
+// [Network.Partition], [Network.Isolate], [Network.Heal], [Network.HealPath]), degrades them
 // ([Network.LimitPackets], [Network.LimitBandwidth], [Network.BlockPort]), adds firewalls and
-// proxies ([Network.Reject], [Network.Proxy], [Network.KillProxy]), breaks hosts
-// ([Host.Kill], [Host.PowerOff], [Host.Pause], [Host.ResetConnections]) and their DNS
-// ([Host.SetDNS]), and counts the traffic ([Network.Stats]).
+// proxies ([Network.Reject], [Network.Proxy], [Network.KillProxy]), breaks hosts ([Host.Kill],
+// [Host.PowerOff], [Host.Pause], [Host.ResetConnections]) and their DNS ([Host.SetDNS]), and counts
+// the traffic ([Network.Stats]).
 //
 // # Time
 //
@@ -30,11 +30,11 @@
 //
 // # Streams and packets
 //
-// A stream keeps its bytes and their order. A lost segment is sent again: it and all behind it
-// arrive late, by twice the longest delay of the path and at least 10 ms, doubled for each further
-// loss up to 10 s. Up to 256 KiB can be in flight or unread in one direction; then the writer blocks.
-// A cut, or a Loss of 1, holds the bytes until it is healed; a cut of the opposite direction holds
-// the acknowledgements. There are no keep-alives.
+// A stream keeps its bytes and their order. A lost segment is sent again, so it arrives late, and
+// so do all segments behind it. The extra delay is twice the longest delay of the path, and at
+// least 10 ms. It doubles with each further loss, up to 10 s. Up to 256 KiB can be in flight or
+// unread in one direction; then the writer blocks. A cut, or a Loss of 1, holds the bytes until it
+// is healed; a cut of the opposite direction holds the acknowledgements. There are no keep-alives.
 //
 // A stream that is closed with unread bytes, or that receives bytes after it was closed, is reset:
 // the other end reads what had arrived, then gets ECONNRESET. Connections have the method
@@ -45,8 +45,9 @@
 //
 // # Determinism
 //
-// Each directed path has its own random source for packets, and so has each direction of each
+// Each directed path has its own random source for packets, and so does each direction of each
 // stream. All are derived from the seed, the two addresses and, for a stream, its number on that
-// path. So the n-th packet from one host to another has the same fate in every run with the same seed
-// and conditions, regardless of other traffic. The seed does not fix the scheduling of goroutines.
+// path. So the n-th packet from one host to another has the same fate in every run with the same
+// seed and conditions, regardless of other traffic. The seed does not fix the scheduling of
+// goroutines.
 package memnet

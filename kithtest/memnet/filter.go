@@ -24,13 +24,13 @@ func newFilters() filters {
 }
 
 // LimitPackets drops the packets of more than size bytes from one host to another, until Heal, as a
-// path with a wrong MTU does. A stream is held from its first write that is larger.
+// path with a wrong MTU does. A stream stalls at its first write of more than size bytes.
 func (n *Network) LimitPackets(from, to netip.Addr, size int) {
 	n.change(func() { n.filters.maxPacket[pair{canonical(from), canonical(to)}] = size })
 }
 
-// LimitBandwidth replaces the Bandwidth of the path from one host to another until Heal. The
-// bytes of streams that it has delayed then arrive at once.
+// LimitBandwidth replaces the Bandwidth of the path from one host to another until Heal. After
+// Heal, the stream bytes that the limit has delayed arrive at once.
 func (n *Network) LimitBandwidth(from, to netip.Addr, bytesPerSecond int) {
 	n.change(func() { n.filters.bandwidth[pair{canonical(from), canonical(to)}] = max(bytesPerSecond, 0) })
 }

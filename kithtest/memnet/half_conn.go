@@ -122,7 +122,7 @@ func (h *halfConn) pump() {
 	h.flush()
 }
 
-// arrival decides when a segment of n bytes arrives that is sent now; 0 is at once.
+// arrival returns when a segment of n bytes arrives if it is sent now. 0 means at once.
 func (h *halfConn) arrival(n int) time.Duration {
 	c := h.path.conditions()
 	if c == (Conditions{}) {

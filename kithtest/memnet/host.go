@@ -156,8 +156,8 @@ func (h *Host) Kill() {
 	}
 }
 
-// ResetConnections resets the host's established connections, as a firewall does that has lost its
-// state. Both ends get ECONNRESET at once, also across a cut. Listeners stay.
+// ResetConnections resets the host's established connections, like a firewall that has lost its
+// state. Both ends get ECONNRESET at once, even across a cut. Listeners stay.
 func (h *Host) ResetConnections() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()

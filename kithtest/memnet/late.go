@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// SetSchedulingDelay makes the program late, as if it kept all processors busy. A Read, ReadFrom,
-// Write, Accept or Dial that blocks continues one delay after its event, also if the socket's
-// deadline passes meanwhile. Calls that need not block, time-outs, Close and the kernel stay punctual.
+// SetSchedulingDelay delays the program, as if it kept all processors busy. A Read, ReadFrom,
+// Write, Accept or Dial that blocks resumes after its event plus the delay, even if the socket's
+// deadline passes meanwhile. Calls that need not block, timeouts, Close and the simulated kernel
+// are not delayed.
 //
-// It lasts through Kill and [Network.Heal]. A delay of 0 ends it, also for the calls in progress.
+// The delay lasts through Kill and [Network.Heal]. A delay of 0 removes it, even for the calls in
+// progress.
 func (h *Host) SetSchedulingDelay(delay time.Duration) { h.runQueue.SetDelay(delay) }
 
-// resumeLateLocked is for a call that has waited at w. If its event has happened and the program is
-// late, it waits for a processor and returns true.
+// resumeLateLocked is called after a wait on w. If the awaited event has happened and the host has
+// a scheduling delay, it waits for that delay and returns true.
 func (h *Host) resumeLateLocked(w *waiter, happened bool) bool {
 	if !happened || h.paused || h.runQueue.Delay() == 0 {
 		return false

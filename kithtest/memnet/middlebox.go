@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Reject makes a firewall answer all that other hosts send to a host with a reset, until Heal, as
-// iptables -j REJECT --reject-with tcp-reset does. Dials to the host are refused. The other end of a
-// connection gets ECONNRESET when it sends or acknowledges bytes, so idle connections survive. The
-// host itself receives nothing, and its dials hang.
+// Reject puts a firewall in front of a host until Heal. The firewall answers all traffic from other
+// hosts with a reset, as iptables -j REJECT --reject-with tcp-reset does. Dials to the host are
+// refused. The other end of a connection gets ECONNRESET when it sends or acknowledges bytes, so
+// idle connections survive. The host itself receives nothing, and its dials hang.
 func (n *Network) Reject(addr netip.Addr) {
 	n.change(func() { n.filters.rejecting[canonical(addr)] = true })
 }
@@ -38,8 +38,9 @@ const (
 	proxyDead
 )
 
-// Proxy puts a TCP proxy in front of a port, until Heal. The listener sees another source port than
-// the dialler on each new connection from another host. Existing connections stay as they are.
+// Proxy puts a TCP proxy in front of a port, until Heal. On each new connection from another host,
+// the listener sees a source port that differs from the dialler's port. Existing connections stay
+// as they are.
 func (n *Network) Proxy(at netip.AddrPort) {
 	n.change(func() { n.filters.proxies[netip.AddrPortFrom(canonical(at.Addr()), at.Port())] = proxyRuns })
 }
@@ -59,5 +60,6 @@ func (n *Network) KillProxy(at netip.AddrPort) {
 	})
 }
 
-// proxyPort returns the source port with which a proxy forwards a connection. It is never the same.
+// proxyPort returns the source port with which a proxy forwards a connection. The result always
+// differs from source.
 func proxyPort(source uint16) uint16 { return source ^ 1<<14 }

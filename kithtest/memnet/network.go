@@ -105,7 +105,7 @@ func (n *Network) Cut(from, to netip.Addr) {
 }
 
 // HealPath opens the path from one host to another, in this direction only, whether Cut, Partition
-// or Isolate has cut it. A later call of these cuts it again.
+// or Isolate has cut it. A later call of one of these methods cuts the path again.
 func (n *Network) HealPath(from, to netip.Addr) {
 	n.change(func() { n.cuts[pair{canonical(from), canonical(to)}] = false })
 }

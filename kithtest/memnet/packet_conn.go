@@ -107,7 +107,7 @@ func (c *packetConn) write(b []byte, to netip.AddrPort) error {
 }
 
 // sendLocked decides what happens to a packet. Each packet takes four random numbers under all
-// conditions, so that the decisions about it do not depend on those about others.
+// conditions, so that one packet's fate does not affect the fate of later packets.
 func (n *Network) sendLocked(p packet) {
 	c, r := p.path.conditions(), &p.path.random
 	loss, jitter, duplicate, jitter2 := r.next(), r.next(), r.next(), r.next()

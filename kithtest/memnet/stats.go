@@ -38,8 +38,8 @@ func (n *Network) Stats() Stats {
 	return n.stats
 }
 
-// StreamWrites returns the number of writes to connections since the network was created. One that
-// has to wait for room counts several times.
+// StreamWrites returns the number of writes to connections since the network was created. A write
+// that has to wait for room counts several times.
 func (n *Network) StreamWrites() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
