@@ -55,8 +55,8 @@ type Listing struct {
 	Next string `json:"next,omitempty"`
 }
 
-// WriteOptions are the conditions and the lifetime of a write. With the zero value it is
-// unconditional, and the key stays. For a write under a lock, see [Client.IfHeld].
+// WriteOptions are the conditions and the lifetime of a write. The zero value means no condition
+// and no expiry. For a write under a lock, see [Client.IfHeld].
 type WriteOptions struct {
 	// IfRevision, if not 0, is the revision that the key must be at.
 	IfRevision kv.Revision
@@ -114,8 +114,8 @@ func (c *Client) Get(ctx context.Context, key string) (kv.Entry, error) {
 	return entry, nil
 }
 
-// List returns the keys with the prefix that come after the key after, up to limit; 0 returns as
-// many as fit on a page.
+// List returns the keys that have the prefix and sort after the argument after. It returns at most
+// limit keys; 0 means as many as fit on a page.
 func (c *Client) List(ctx context.Context, prefix, after string, limit int) (kv.Page, error) {
 	return c.ListDelimited(ctx, prefix, "", after, limit)
 }
@@ -162,8 +162,8 @@ func (c *Client) ListSizes(ctx context.Context, prefix, delimiter, after string,
 	return l, nil
 }
 
-// Names returns the names of the keys with the prefix that come after the key after, sorted, up to
-// limit; 0 returns all.
+// Names returns the sorted names of the keys that have the prefix and sort after the argument
+// after. It returns at most limit names; 0 means all.
 func (c *Client) Names(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	return c.NamesDelimited(ctx, prefix, "", after, limit)
 }
@@ -244,7 +244,7 @@ func (c *Client) deletePrefix(ctx context.Context, r request) (int, kv.Revision,
 	return deleted, revision, err
 }
 
-// reading returns the parameters of every read.
+// reading returns the query parameters that every read request has.
 func (c *Client) reading() url.Values {
 	query := url.Values{}
 	if c.stale {

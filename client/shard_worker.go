@@ -22,7 +22,8 @@ import (
 
 // Kinds of [ShardEvent].
 const (
-	// ShardReady: the session is a worker. A reply to this event makes it hand all shards over.
+	// ShardReady: the session is a worker. A reply to this event makes the worker hand all shards
+	// over.
 	ShardReady = "ready"
 	// ShardOwn: the worker owns the shard. A reply to this event releases it.
 	ShardOwn = "own"
@@ -36,7 +37,8 @@ const (
 	ShardCancel = "cancel"
 )
 
-// ShardEvent is one event of the stream of GET /serve-shards/{name}, which is named after its Kind.
+// ShardEvent is one event of the stream of GET /serve-shards/{name}. The name of the server-sent
+// event is the Kind.
 type ShardEvent struct {
 	// Kind is [ShardReady], [ShardOwn], [ShardDrain], [ShardStop], [ShardCall] or [ShardCancel].
 	Kind string `json:"kind"`
@@ -56,13 +58,14 @@ type ShardEvent struct {
 	Peer   string           `json:"peer,omitempty"`
 	Header transport.Header `json:"header,omitempty"`
 	Body   *Value           `json:"body,omitempty"`
-	// RequestID is set in a call of shard.Do, which only a worker with machines gets. Age is the time
-	// since an earlier attempt that may have taken effect, 0 if there was none.
+	// RequestID is set in a call of shard.Do, which only a worker with [ShardOptions].Machines
+	// receives. Age is the time since an earlier attempt that may have taken effect, 0 if there was
+	// none.
 	RequestID string `json:"request_id,omitempty"`
 	Age       Millis `json:"age_ms,omitzero"`
-	// Origin is set in [ShardCall]. Calls to shards that are made for this call must have it in the
-	// header "shard-origin", so that shards answer them while they drain. This package takes it from
-	// the context of the handler.
+	// Origin is set in [ShardCall]. If the handler calls other shards, it must send this value in
+	// the header "shard-origin", so that those shards answer even while they drain. This package
+	// does so automatically for calls that use the handler's context.
 	Origin int64 `json:"origin,omitempty"`
 }
 
@@ -76,8 +79,8 @@ type ShardOptions struct {
 	// MaxShards and MinWorkers are also options of package shard.
 	MaxShards, MinWorkers int
 	// ReportsLoaded says that the function calls [Shard.Loaded], and makes calls wait until then.
-	// Otherwise a shard counts as loaded at once, so kith can neither limit loads nor notice one that
-	// hangs.
+	// Otherwise a shard counts as loaded at once, so kith can neither limit loads nor detect a load
+	// that hangs.
 	ReportsLoaded bool
 	// LoadTimeout and MaxLoads are the options of package shard. Each implies ReportsLoaded.
 	LoadTimeout time.Duration
@@ -88,7 +91,7 @@ type ShardOptions struct {
 	// key is not UTF-8 fail.
 	Handler func(ctx context.Context, s *Shard, request transport.Message) (transport.Message, error)
 	// Machines says that the function calls shard.Machine.Serve, which then answers all calls in
-	// place of Handler. A shard loads until then.
+	// place of Handler. The shard counts as loading until Serve is called.
 	Machines bool
 	// Ready, if not nil, is called with the session before the worker gets any shard.
 	Ready func(*Session)
@@ -215,13 +218,14 @@ const closeShardsTimeout = 5 * time.Second
 //
 // fn should return when [Shard.Draining] is closed. Its context ends when the session or the agent
 // is lost, or when draining takes too long. The next owner starts only after fn has returned or the
-// session has ended, also if the agent is killed. If fn returns nil earlier, the worker keeps the
-// shard. After an error the shard goes to its successor, and may come back after a pause.
+// session has ended, even if the agent is killed. If fn returns nil before the shard drains, the
+// worker keeps the shard. After an error the shard goes to its successor, and may come back after a
+// pause.
 //
 // When ctx ends, RunShards hands all shards over and returns nil. Otherwise it returns why the
-// worker has ended, such as shard.ErrCount, [ErrSessionEnded], [ErrStale] or an [*UnreachableError].
-// It does not join again: call it again, and it uses the next agent. In any case it returns when no
-// call of fn is running, and ends the session.
+// worker has ended, such as shard.ErrCount, [ErrSessionEnded], [ErrStale] or an
+// [*UnreachableError]. It does not rejoin automatically. If you call it again, it uses the next
+// agent. In any case it returns when no call of fn is running, and ends the session.
 func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(context.Context, *Shard) error, o ShardOptions) error {
 	session, err := c.Session(ctx, o.Session)
 	if err != nil {
@@ -239,7 +243,7 @@ func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(
 	}
 	err = w.run(ctx, count)
 
-	// If the agent has refused the worker, another one may run in the session.
+	// If the agent has refused the worker, another worker may be running in the same session.
 	shared, timeout := session.shared && !w.joined, closeShardsTimeout
 	if shared {
 		timeout += session.ttl
@@ -279,8 +283,8 @@ type shardWorker struct {
 	shards map[uint64]*Shard // by token
 }
 
-// run handles the events of the stream, and returns why that has ended. When stop ends, it asks the
-// agent to hand all shards over.
+// run handles the events of the stream, and returns why the stream ended. When stop ends, it asks
+// the agent to hand all shards over.
 func (w *shardWorker) run(stop context.Context, count int) error {
 	w.ctx, w.end = context.WithCancelCause(w.session.Context())
 	defer w.running.Wait()
@@ -314,7 +318,8 @@ func decodeShardEvent(_, data string) (event ShardEvent, known bool, err error) 
 	return event, true, err
 }
 
-// ready begins the work with the agent that has opened the stream.
+// ready calls ShardOptions.Ready once the agent has accepted the worker. It also starts a goroutine
+// that asks the agent to hand all shards over when stop ends.
 func (w *shardWorker) ready(stop context.Context, id string) {
 	w.joined = true
 
@@ -331,7 +336,7 @@ func (w *shardWorker) ready(stop context.Context, id string) {
 	})
 }
 
-// handle starts or signals what an event is about. It does not block.
+// handle starts or stops the shard or the call that an event names. It does not block.
 func (w *shardWorker) handle(e ShardEvent) {
 	w.mu.Lock()
 	s := w.shards[e.Token]

@@ -18,13 +18,13 @@ import (
 // handshakeTimeout limits the TLS handshake.
 const handshakeTimeout = 10 * time.Second
 
-// ErrTLS matches an [*UnreachableError] if a server has answered, and TLS has failed: its
-// certificate is not accepted, or it does not speak TLS. Nothing was sent.
+// ErrTLS matches an [*UnreachableError] if a server answered but the TLS handshake failed: the
+// server's certificate was rejected, or the server does not speak TLS. Nothing was sent.
 var ErrTLS = errors.New("TLS has failed")
 
 // WithTLS makes the client use this configuration for TLS, and use TLS for addresses without a
-// scheme. It has no effect on unix sockets, and excludes [WithTransport]. Nil means no option, so it
-// does not turn TLS on.
+// scheme. It has no effect on unix sockets, and cannot be combined with [WithTransport]. A nil
+// config does not turn TLS on.
 func WithTLS(config *tls.Config) Option {
 	return func(c *Client) { c.setup.tls = config.Clone() }
 }
@@ -32,12 +32,12 @@ func WithTLS(config *tls.Config) Option {
 // WithCAFile makes the client trust the certificates in a PEM file instead of the system's
 // certificates, and use TLS for addresses without a scheme. Each new connection reads the file
 // again, unless it goes through a proxy. [New] fails if the file has no certificate, or one that
-// cannot be used. It excludes [WithTransport].
+// cannot be used. WithCAFile cannot be combined with [WithTransport].
 func WithCAFile(path string) Option {
 	return func(c *Client) { c.setup.caFile = path }
 }
 
-// setup is what options leave for New to do.
+// setup holds the settings that options record and that New applies afterwards.
 type setup struct {
 	tls       *tls.Config
 	caFile    string
@@ -68,7 +68,7 @@ func (s setup) configureTLS(t *http.Transport) error {
 
 	t.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		config := config.Clone()
-		if roots, err := files.Roots(s.caFile); err == nil { // else those of the start stay
+		if roots, err := files.Roots(s.caFile); err == nil { // on failure, keep the roots that New loaded
 			config.RootCAs = roots
 		}
 		return s.dialTLS(ctx, network, addr, config)

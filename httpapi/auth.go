@@ -20,7 +20,7 @@ type authorizer struct {
 	local bool
 	// sameUser: without tokens, only this process's user and root are served.
 	sameUser bool
-	// tokens: every request needs one of them, if there are any.
+	// tokens: if the list is not empty, every request needs one of these tokens.
 	tokens *atomic.Pointer[[]accessToken]
 	// pages: web pages of other servers have the same origin as the API.
 	pages bool
@@ -42,7 +42,8 @@ func newAuthorizer(o Options, sameUser bool) authorizer {
 	return a
 }
 
-// set replaces the tokens. If they are equal, readers have both, so that token only reads.
+// set replaces the tokens. If both are equal, the token is read-only, because read-only clients
+// know it.
 func (a authorizer) set(token, readToken string) {
 	var all []accessToken
 	if token != "" && token != readToken {
@@ -71,7 +72,7 @@ func (a authorizer) check(r *http.Request, noPages bool) error {
 	return a.checkToken(r)
 }
 
-// checkUser returns nil unless r has come over TCP from another user than this process's or root.
+// checkUser returns an error if r came over TCP from a user other than this process's user or root.
 func checkUser(r *http.Request) error {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	c, _ := r.Context().Value(connKey{}).(*conn) // nil in a server of the program
@@ -102,11 +103,12 @@ func isChange(r *http.Request) bool {
 	return r.Method != http.MethodGet && r.Method != http.MethodHead || segment == "serve" || segment == "serve-shards" // these offer work
 }
 
-// checkPlace returns nil if r comes from a program of this machine, or may come from elsewhere.
+// checkPlace returns an error if the API serves only local programs, and r does not come from such
+// a program.
 //
-// The remote address shows the machine. The Host header shows whether a web page has had its own
-// name redirected to this machine (DNS rebinding): the browser takes the API for the page's server
-// then, and sends nothing else that reveals the page.
+// The remote address identifies the machine. The Host header detects DNS rebinding, in which a web
+// page points its own host name at this machine. The browser then treats the API as the page's
+// server, and sends no other header that reveals the page.
 func (a authorizer) checkPlace(r *http.Request, noPages bool) error {
 	if !a.local {
 		return nil
@@ -128,8 +130,8 @@ func (a authorizer) checkPlace(r *http.Request, noPages bool) error {
 	return nil
 }
 
-// isLocalClient reports whether r comes from this machine, as far as the connection shows: a
-// reverse proxy here hides its clients.
+// isLocalClient reports whether r comes from this machine, as far as the connection shows. The
+// clients of a reverse proxy on this machine count as local.
 func isLocalClient(r *http.Request) bool {
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && local.Network() != "tcp" {
 		return true // a unix socket, or a pipe in this process
@@ -138,7 +140,7 @@ func isLocalClient(r *http.Request) bool {
 	return err == nil && addr.Addr().Unmap().IsLoopback()
 }
 
-// checkToken returns nil if no token is required, or if r has one that suffices.
+// checkToken returns nil if no token is required, or if r has a token that permits the request.
 func (a authorizer) checkToken(r *http.Request) error {
 	if len(a.current()) == 0 {
 		return nil
@@ -158,8 +160,8 @@ func (a authorizer) checkToken(r *http.Request) error {
 	return nil
 }
 
-// onlyReads reports whether the client of r, which may have no token, must change nothing. So it
-// keeps no session either.
+// onlyReads reports whether the client of r has no right to make changes, because its token is
+// read-only, wrong or missing. Such a client cannot keep a session either.
 func (a authorizer) onlyReads(r *http.Request) bool {
 	token, ok := a.tokenOf(r)
 	return len(a.current()) > 0 && !isOwner(r) && (!ok || token.readOnly)
@@ -181,10 +183,11 @@ func (a authorizer) tokenOf(r *http.Request) (accessToken, bool) {
 	return tokens[i], true
 }
 
-// pageHeader returns the header that shows that a web page of another origin, or with all any web
-// page, makes the request, "" if there is none. Such a page could not read the reply, but it could
-// hold event streams open; [http.CrossOriginProtection] allows every GET. A page on another port of
-// this machine is on the same site.
+// pageHeader returns the name of a header that shows that a web page of another origin made the
+// request, or "" if there is no such header. If all is true, pages of the same origin count too. A
+// page of another origin could not read the reply, but it could hold event streams open;
+// [http.CrossOriginProtection] allows every GET. A page on another port of this machine is on the
+// same site.
 func pageHeader(r *http.Request, all bool) string {
 	if origin := r.Header.Get("Origin"); origin != "" {
 		if u, err := url.Parse(origin); all || err != nil || !strings.EqualFold(u.Host, r.Host) {

@@ -60,8 +60,8 @@ func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	prefix, all, fences := p.text("prefix"), p.flag("all"), p.fences()
 
 	// An empty shell variable turns /data/$KEY into /data/, and /data?prefix=$P into an empty
-	// prefix. curl -d prefix=P sends the prefix as a body. None of these is the bare path with which
-	// Hibera's clients delete all keys.
+	// prefix. curl -d prefix=P sends the prefix as a body. None of these mistakes may delete all
+	// keys. Only the bare path /data does so, because Hibera's clients rely on it.
 	bare := r.URL.Path == "/data" && r.URL.RawQuery == "" && !r.URL.ForceQuery && !hasBody(r)
 	if prefix == "" && !all && !bare {
 		p.fail("this would delete all keys: give a key, a prefix, or all=true")
@@ -134,8 +134,8 @@ func writeBytes(w http.ResponseWriter, value []byte) {
 	w.Write(value)
 }
 
-// store returns the store for a read. Its values are those of the node's state, not copies, so many
-// slow readers of a large value need no more memory than one. Do not modify them.
+// store returns the store for a read. It returns values from the node's state without copying them,
+// so many slow readers of a large value share its memory. Do not modify the values.
 func (h *Handler) store(p *parameters) *kv.Store {
 	store := h.state().SharedKeys()
 	if p.flag("stale") {
@@ -188,7 +188,7 @@ func (h *Handler) deleteKey(w http.ResponseWriter, r *http.Request) error {
 // changeFunc changes the key or the event with this name.
 type changeFunc func(ctx context.Context, name string, conditions ...kv.Condition) (kv.Revision, error)
 
-// change makes a change that has no body, on the conditions in p.
+// change applies a write that has no request body, under the conditions in p.
 func change(w http.ResponseWriter, r *http.Request, p *parameters, apply changeFunc) error {
 	conditions := p.conditions()
 	ctx, err := p.context(r)
@@ -200,8 +200,8 @@ func change(w http.ResponseWriter, r *http.Request, p *parameters, apply changeF
 	return replyRevision(w, revision, err)
 }
 
-// hasBody reports whether the body of r has a byte, which it consumes. Chunked bodies state no
-// length, and may be empty.
+// hasBody reports whether the body of r is not empty. It may consume one byte. Chunked bodies state
+// no length, and may be empty.
 func hasBody(r *http.Request) bool {
 	if r.ContentLength >= 0 {
 		return r.ContentLength > 0

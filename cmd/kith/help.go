@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addBuiltinCommands adds cobra's commands help and completion. Both are made to refuse the name of
-// a command that does not exist, so that scripts can test for a command.
+// addBuiltinCommands adds cobra's commands help and completion. It changes both to reject the name
+// of a command that does not exist, so that scripts can test for a command.
 func addBuiltinCommands(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()

@@ -53,8 +53,8 @@ func (a *app) listNames(ctx context.Context, c *client.Client, prefix, delimiter
 	return a.printNames(names, 0, err)
 }
 
-// printNames prints names, one on a line, unless there was an error. They are printed exactly, unless that could send
-// commands to a terminal.
+// printNames prints names, one per line, unless there was an error. They are printed exactly,
+// unless that could send commands to a terminal.
 func (a *app) printNames(names []string, _ kv.Revision, err error) error {
 	if err != nil {
 		return err
@@ -99,8 +99,8 @@ func (a *app) listEntries(ctx context.Context, c *client.Client, prefix, delimit
 	return nil
 }
 
-// printEntries prints entries as JSON while they arrive. After an error the array has no end, so
-// that no program takes it for complete.
+// printEntries prints entries as JSON while they arrive. After an error the closing bracket is
+// missing, so that no program mistakes the output for a complete list.
 func (a *app) printEntries(entries iter.Seq2[kv.Entry, error]) error {
 	out := bufio.NewWriter(a.stdout)
 	array := jsonarray.NewWriter(out, "")

@@ -70,8 +70,8 @@ func (a *app) localFiles(peersPath string) locate.Local {
 	return locate.FindLocal(peersPath, dirs)
 }
 
-// ownNodes returns the nodes that have an API, sorted by name. The first directory that has a node
-// of its own ends the search.
+// ownNodes returns the nodes that have an API, sorted by name. The search stops at the first
+// directory that contains a primary node.
 func (a *app) ownNodes() (all []ownNode) {
 	for _, parent := range a.stateParents() {
 		for _, e := range apidir.Scan(parent) {
@@ -101,7 +101,7 @@ func chooseNode(all []ownNode, defaultAddr string) (chosen ownNode, ok bool, err
 		return chooseAmong(running, defaultAddr)
 	}
 
-	// A node that has crashed without a state directory does not return under the same entry.
+	// Ignore crashed nodes that had no state directory, because they restart under a new entry.
 	primary = filter(primary, func(o ownNode) bool { return !apidir.Entry(o).Transient() || o.occupies(defaultAddr) })
 
 	// While a node with a token is down, any user can answer at the default address.
@@ -124,7 +124,7 @@ func chooseNode(all []ownNode, defaultAddr string) (chosen ownNode, ok bool, err
 	return chosen, ok, err
 }
 
-// listensAt reports whether address, a URL or host:port, is that of the node.
+// listensAt reports whether address, a URL or host:port, is the address of the node's API.
 func (o ownNode) listensAt(address string) bool {
 	address = strings.TrimRight(strings.TrimSpace(address), "/")
 	return o.URL != "" && (o.URL == address || o.URL == "http://"+address)
@@ -140,7 +140,8 @@ func (o ownNode) occupies(addr string) bool {
 // errSeveralNodes means that the user must say which node a command asks.
 var errSeveralNodes = errors.New("this user has several nodes on this machine")
 
-// chooseAmong returns the node at the default address, else the first one if all are of one cluster.
+// chooseAmong returns the node at the default address, or else the first node if all nodes belong
+// to the same cluster.
 func chooseAmong(nodes []ownNode, defaultAddr string) (chosen ownNode, ok bool, err error) {
 	if len(nodes) == 0 {
 		return chosen, false, nil
@@ -156,7 +157,7 @@ func chooseAmong(nodes []ownNode, defaultAddr string) (chosen ownNode, ok bool, 
 	return nodes[0], true, nil
 }
 
-// nodeNamed returns the node with a name, or with CLUSTER/NAME. One that runs is preferred.
+// nodeNamed returns the node with a name, or with CLUSTER/NAME. A running node is preferred.
 func (a *app) nodeNamed(all []ownNode, name string) (ownNode, error) {
 	found := filter(all, func(o ownNode) bool { return name == o.Name || name == o.Cluster+"/"+o.Name })
 	if running := filter(found, ownNode.runs); len(running) > 0 {

@@ -57,7 +57,7 @@ it prints what is left. The exit code is 8 if the shard has no journal.`,
 	return cmd
 }
 
-// journalArgs accepts n arguments, of which the second is stored in index.
+// journalArgs requires exactly n arguments, and parses the second argument into index.
 func journalArgs(n int, index *int) cobra.PositionalArgs {
 	return cobra.MatchAll(cobra.ExactArgs(n), func(_ *cobra.Command, args []string) (err error) {
 		if *index, err = strconv.Atoi(args[1]); err != nil || *index < 0 || *index >= shard.MaxCount {
@@ -79,7 +79,8 @@ func exportJournal(ctx context.Context, c *client.Client, set string, index int)
 	return f, err
 }
 
-// readsJournal makes cmd pass the journal of its arguments NAME INDEX to use.
+// readsJournal sets cmd up to export the journal that the arguments NAME INDEX identify, and to
+// call the function use with it.
 func (a *app) readsJournal(cmd *cobra.Command, use func(journal.File) error) *cobra.Command {
 	var index int
 	cmd.Args = journalArgs(2, &index)

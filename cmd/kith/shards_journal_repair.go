@@ -16,7 +16,7 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
-// defaultImportWait outlasts the session of a worker that has died.
+// defaultImportWait is long enough for the session of a dead worker to expire.
 const defaultImportWait = 10 * time.Second
 
 // importResult is the output of kith shards journal import.
@@ -154,7 +154,8 @@ func importJournal(ctx context.Context, c *client.Client, f journal.File, wait t
 		session.Close(ctx) // or it expires
 	}()
 
-	// Waiting in the queue would put this command between an owner and its successor.
+	// Poll the lock instead of queueing for it. In the queue, this command would come between the
+	// shard's owner and its successor.
 	for deadline := time.Now().Add(wait); ; {
 		held, err := session.TryLock(ctx, state.ShardLock(f.Set, f.Index), client.LockOptions{})
 		switch _, owned := errors.AsType[*client.HeldError](err); {

@@ -1,7 +1,8 @@
-// Command orders is a program with handlers. Every replica consumes
-// one-way messages, and the leader of a group serves requests. A roll-out loses neither.
+// Command orders is a program with handlers. Every replica consumes one-way messages, and the
+// leader of a group serves requests. A rolling restart loses no message and no request.
 //
-// It can take the place of the program in docs/deploy.md, whose unit provides the list and the key.
+// It can take the place of the program in docs/deploy.md, whose systemd unit provides the peers
+// list and the cluster key.
 package main
 
 import (

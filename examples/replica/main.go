@@ -25,7 +25,7 @@ func main() {
 func run(_ context.Context, r *replica.Replica) error {
 	r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
 		printing, cancel := context.WithCancel(ctx)
-		go func() { <-stop; cancel() }() // with Go, the replica would also print its own departure
+		go func() { <-stop; cancel() }() // with r.Go, the replica would also print its own departure
 		return printMembers(printing, r.Node())
 	})
 	return r.Wait()

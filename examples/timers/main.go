@@ -3,10 +3,10 @@
 //	curl -X PUT 'localhost:8080/invoice-17?after=30s'    # sets or moves a timer
 //	curl -X DELETE localhost:8080/invoice-17             # cancels it
 //
-// The owner of a timer prints a line when it is due, by its wall clock. A timer that was set fires
-// also if replicas are killed, or all of them are stopped meanwhile. It fires again if its owner
-// fails between firing and recording that, so its action must be safe to repeat. A timer that is
-// canceled while it is due may still fire.
+// The owner of a timer prints a line when the timer is due by the owner's wall clock. Once set, a
+// timer fires even if replicas are killed, or if all replicas are stopped for a while. The timer
+// fires again if its owner fails before it has recorded the firing, so the action must be safe to
+// repeat. A timer that is canceled while it is due may still fire.
 package main
 
 import (
@@ -74,8 +74,8 @@ type timer struct {
 	Due time.Time
 }
 
-// event has one field for each kind of event, of which one is set. So a release that does not know
-// a new kind refuses the event, and does not ignore it.
+// event has one field for each kind of event, and exactly one field is set. A release that does not
+// know a new kind then sees an unknown field, and rejects the event instead of ignoring it.
 type event struct {
 	Set    *timer `json:",omitzero"`
 	Cancel string `json:",omitzero"`

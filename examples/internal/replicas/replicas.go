@@ -47,8 +47,8 @@ type Cluster struct {
 }
 
 // New writes a peers.json with these names and free ports. All processes of the cluster are killed
-// when the test ends, and their output is logged if it has failed. New skips the test on systems
-// without signals.
+// when the test ends, and their output is logged if the test has failed. New skips the test on
+// systems without signals.
 func New(t testing.TB, names ...string) *Cluster {
 	t.Helper()
 	list := &peers.Peers{}
@@ -97,7 +97,8 @@ func newCluster(t testing.TB, list *peers.Peers) *Cluster {
 // Contacts returns the control addresses of the peers, as Config.Join takes them.
 func (c *Cluster) Contacts() string { return strings.Join(c.contacts, ",") }
 
-// Start starts the example as the replica with this name. It does not wait until it is ready.
+// Start starts the example as the replica with this name. It does not wait until the replica is
+// ready.
 func (c *Cluster) Start(name string, args ...string) *Process {
 	c.t.Helper()
 	return c.Run(name, append([]string{"-name", name}, args...)...)

@@ -14,8 +14,9 @@ const (
 	ClientHeader = "X-Client-Id"
 	// SessionHeader has the number of the client's session, also in replies.
 	SessionHeader = "X-Session"
-	// LeaderHeader is for clients that know several agents: the number of milliseconds without a
-	// leader after which the agent refuses the request, so that another agent can take it.
+	// LeaderHeader is for clients that know several agents. Its value is a time in milliseconds. If
+	// the agent has had no leader for that long, it refuses the request, so that the client can try
+	// another agent.
 	LeaderHeader = "X-Leader-Within"
 	// PreferHeader with the value PreferSizes asks for a listing with the sizes of the values in
 	// place of the values. A server may ignore it (RFC 7240).
@@ -68,14 +69,15 @@ type Published struct {
 const SharedStreams = 100
 
 // UploadWindow bounds the large values that an agent has in memory and has not yet committed, in
-// bytes. Further ones wait unread in their connections.
+// bytes. Further values wait unread in their connections.
 const UploadWindow = 8 << 20
 
 // UploadBurst is how many bytes of large values may wait or be in progress before any is refused.
 const UploadBurst = 64 << 20
 
-// IsKeyRequest reports whether a request reads or writes keys, or fires an event. Under overload
-// these wait for their client's share, and locks, groups and sessions do not.
+// IsKeyRequest reports whether a request reads or writes keys, or fires an event. Under overload,
+// such requests are limited to their client's fair share. Requests for locks, groups and sessions
+// are not.
 func IsKeyRequest(method, path string) bool {
 	segment, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	return segment == "data" || segment == "txn" || segment == "watches" && method == http.MethodPost

@@ -9,7 +9,7 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// Admin is the journals of a set, as a program sees them that does not own their shards.
+// Admin gives access to the journals of a set, for a program that does not own the shards.
 type Admin struct {
 	Set   string
 	Count int
@@ -18,20 +18,21 @@ type Admin struct {
 
 	// Lock blocks until it holds a lock. Afterwards Store sees all earlier changes.
 	Lock func(ctx context.Context, name string) (release func(), err error)
-	// StopWorkers takes the first position among the set's workers, so that none starts. It fails
-	// with ErrWorkers if there are any. The fence holds only in the first position. It is called
-	// while the lock is held.
+	// StopWorkers takes the first position among the set's workers, so that no worker starts. It
+	// fails with ErrWorkers if the set has workers. The fence is valid only in the first position.
+	// The caller holds the lock.
 	StopWorkers func(ctx context.Context) (fence kv.Holder, release func(), err error)
 }
 
-// ErrWorkers refuses a change of all journals of a set that runs.
+// ErrWorkers is returned if an operation would change all journals of a set that has workers.
 var ErrWorkers = fmt.Errorf("%w: the set has workers: stop them first", outcome.ErrInvalid)
 
 var errFence = fmt.Errorf("%w: a worker may have started; try again", kv.ErrNotHeld)
 
 // StoredCount returns the count of shards that a set's journals are for, 0 if it has none. Each new
-// journal is checked against it, and workers with different counts never run together, so the first
-// key stands for all. See reshardKey for the time in which the count changes.
+// journal is checked against this count, and workers with different counts never run together, so
+// the first key gives the count of all journals. See reshardKey for the time in which the count
+// changes.
 func StoredCount(ctx context.Context, store Store, set string) (int, error) {
 	first, err := store.List(ctx, SetPrefix(set), 1)
 	if err != nil || len(first) == 0 {
@@ -54,14 +55,15 @@ type stopped struct {
 	limits  Limits
 }
 
-// stop keeps the workers out, and undoes an interrupted Reshard. The lock is held.
+// stop keeps the workers out, and undoes an interrupted Reshard. The caller holds the lock.
 func (a Admin) stop(ctx context.Context) (s stopped, err error) {
 	s.Admin = a
 	if s.fence, s.release, err = a.StopWorkers(ctx); err != nil {
 		return s, err
 	}
 
-	// The lock may have passed to another call meanwhile. So prove that the fence holds before looking.
+	// The lock may have passed to another call meanwhile. So check the fence with a transaction
+	// before reading the journals.
 	var undo []Op
 	if err = s.commit(ctx, []Op{{Kind: OpGet, Key: SetPrefix(a.Set)}}); err == nil {
 		s.stored, undo, err = a.inspect(ctx)
@@ -83,8 +85,8 @@ func (s stopped) commit(ctx context.Context, txns ...[]Op) error {
 	return commitAll(ctx, s.Store, s.fence, txns...)
 }
 
-// commitAll commits transactions in order, under a fence. Only the last one may change what an
-// owner would load, so the failure of another one has the outcome NotDone.
+// commitAll commits transactions in order, under a fence. Only the last transaction may change what
+// an owner would load, so the failure of an earlier transaction has the outcome NotDone.
 func commitAll(ctx context.Context, store Store, fence kv.Holder, txns ...[]Op) error {
 	for i, ops := range txns {
 		result, err := store.Commit(ctx, Txn{Fence: fence, Ops: ops})

@@ -7,9 +7,9 @@ import (
 )
 
 // Below state.PatchFeature each batch must leave a snapshot, so that 0.12.0 can take over without
-// running an event. The receipts of a busy shard are far larger than a usual state, and writing them
-// all for each batch would overload the cluster. But chunks can have any size. So the owner keeps the
-// state in the first chunk, replaces that, and adds a chunk with the new receipts.
+// running an event. The receipts of a busy shard are far larger than a usual state, and writing
+// them all for each batch would overload the cluster. But chunks can have any size. So the owner
+// keeps the state in the first chunk, replaces that chunk, and adds a chunk with the new receipts.
 
 // amendments describes a snapshot whose first chunk is exactly the state.
 type amendments struct {

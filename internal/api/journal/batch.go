@@ -11,15 +11,16 @@ import (
 	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
-// After a batch that has not fitted, the writer rests for so many times its duration, so that a full
-// quota does not keep the cluster busy.
+// After a batch has exceeded the quota, the writer pauses for restFactor times the duration of the
+// batch, and at most maxRest, so that a full quota does not keep the cluster busy.
 const restFactor, maxRest = 4, 5 * time.Second
 
-// errState means that the state after a batch has no JSON from which it could be loaded.
+// errState means that the state after a batch cannot be encoded as JSON that a later owner could
+// load.
 var errState = fmt.Errorf("%w: encode the state after the event", outcome.ErrInvalid)
 
 // write applies and stores new events, and answers their callers. It returns the number of callers
-// that are answered or wait.
+// that it has answered, plus the number still queued.
 func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 	began := time.Now()
 	err := j.attempt(batch)
@@ -43,8 +44,9 @@ func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 	return callers
 }
 
-// attempt applies a batch, and stores its effect. It rejects the events at which the function fails.
-// Readers wait meanwhile. Afterwards the state is the stored one, also if attempt fails.
+// attempt applies a batch, and stores its effect. It rejects the events at which the function
+// fails. Readers wait meanwhile. Afterwards the state is equal to the stored state, even if attempt
+// fails.
 func (j *Journal[State, Event]) attempt(batch []*pending[Event]) error {
 	if j.host.Context.Err() != nil {
 		return lost(j.host.Context)
@@ -111,7 +113,7 @@ func (j *Journal[State, Event]) applyAll(batch []*pending[Event]) (_ encodedStat
 	return e, 0, nil
 }
 
-// commit stores the effect of a batch, and continues from there.
+// commit stores the effect of a batch, and makes e the current state.
 func (j *Journal[State, Event]) commit(e encodedState[State], receipts []*receipt, patches bool) error {
 	if err := j.store(e.text, receipts, patches); err != nil {
 		return err
@@ -150,8 +152,9 @@ func (j *Journal[State, Event]) storedState() (*State, error) {
 	return decodeState[State](j.text)
 }
 
-// rejectGrowth rejects the events of a batch that enlarge the snapshot, so that they do not keep
-// deletions out. It reports whether the others are worth another attempt.
+// rejectGrowth rejects the events of a batch that enlarge the snapshot, so that a full quota does
+// not also block the deletions in the batch. It reports whether the remaining events are worth
+// another attempt.
 func (j *Journal[State, Event]) rejectGrowth(batch []*pending[Event], refusal error) bool {
 	if batch = accepted(batch); len(batch) < 2 {
 		return false

@@ -14,12 +14,12 @@ import (
 // Handler answers a call whose body is an event, and which may arrive more than once.
 type Handler func(ctx context.Context, r Request, call transport.Message) (transport.Message, error)
 
-// errNoMachine refuses a call with a request ID.
+// errNoMachine is the error for a call with a request ID to a shard that serves no machine.
 var errNoMachine = fmt.Errorf("%w: the owner cannot recognize a repeated request: its function must call Machine.Serve", outcome.ErrInvalid)
 
 // errorCodes are the errors that reach the caller with their outcome. Only the code and the text of
-// a handler's error pass through agents and messages. A code with others takes all other errors
-// of its outcome, after which another attempt may succeed.
+// a handler's error pass through agents and messages. An entry whose field others is true matches
+// all remaining errors with its outcome. A retry may succeed after those errors.
 var errorCodes = []struct {
 	code    string
 	outcome outcome.Outcome
@@ -35,7 +35,8 @@ var errorCodes = []struct {
 	{"kith.unknown", outcome.Unknown, outcome.ErrUnknown, true},
 }
 
-// EncodeError returns what a handler returns for an error of a journal, and nil for nil.
+// EncodeError converts an error of a journal to the form that a handler returns to a remote caller.
+// It returns nil for nil.
 func EncodeError(err error) error {
 	e, ok := errors.AsType[*outcome.Error](err)
 	if !ok {
@@ -77,7 +78,8 @@ type remoteError struct {
 func (e *remoteError) Error() string { return e.text }
 func (e *remoteError) Unwrap() error { return e.kind }
 
-// Handle is the Handler of a journal. It refuses an event of which it would drop a field.
+// Handle is the Handler of a journal. It refuses an event with an unknown field, which decoding
+// would drop.
 func (j *Journal[State, Event]) Handle(ctx context.Context, r Request, call transport.Message) (transport.Message, error) {
 	if read, ok := bytes.CutPrefix(call.Body, []byte(readMark)); ok {
 		reply, err := j.answerRead(ctx, read)

@@ -12,7 +12,7 @@ import (
 )
 
 // census counts the data of many states by path, as in "state.Sold[]". A correct split may add up
-// numbers and merge maps, so it ignores values, and counts each key of a map once.
+// numbers and merge maps, so census ignores values, and counts each key of a map once.
 type census map[string]*tally
 
 type tally struct {
@@ -63,7 +63,9 @@ func isWithin(path, outer string) bool {
 	return path == outer || strings.HasPrefix(path, outer+".") || strings.HasPrefix(path, outer+"[")
 }
 
-// minCallerKeys is how many keys of requests a split must miss to look wrong. A few may be deletions.
+// minCallerKeys is the number of distinct keys that recent requests must have before the audit
+// reports a split that uses none of them. A split may miss a few keys because those requests were
+// deletions.
 const minCallerKeys = 3
 
 // audit finds what a split seems to lose. It only guesses: a split may drop data on purpose.
@@ -79,14 +81,15 @@ func newAudit() *audit {
 	return &audit{before: census{}, after: census{}, splitKeys: make(map[uint64]bool), callerKeys: make(map[uint64]bool)}
 }
 
-// addState adds a state to a census, unless it has no JSON. It may have a cycle then.
+// addState adds a state to a census, unless the state cannot be encoded. Such a state may contain a
+// cycle.
 func addState[State any](c census, state *State) {
 	if sizeOf(state) > 0 {
 		c.add("state", reflect.ValueOf(state))
 	}
 }
 
-// addKey notes a key by which split has divided one of the old shards.
+// addKey records a key that split used for data of the old shard with this index.
 func (a *audit) addKey(key string, hash uint64, index, old int) {
 	if of := int(hash % uint64(old)); of != index && a.misplaced == "" {
 		a.misplaced = fmt.Sprintf("split has used the key %.40q for data of shard %d, but calls with that key went to shard %d", key, index, of)
@@ -100,10 +103,12 @@ type loss struct {
 	text string
 }
 
-// wrongKeys names the loss of data that is in a shard where its callers do not look.
+// wrongKeys is the name of the loss in which split puts data into a shard that the callers' keys do
+// not select.
 const wrongKeys = "keys"
 
-// losses returns all losses of a split from old shards. A part that is empty stands for the parts in it.
+// losses returns all losses of a split from old shards. If a part of the state is now empty, the
+// parts inside it are not reported separately.
 func (a *audit) losses(old int) (all []loss) {
 	var empty []string
 	for _, path := range slices.Sorted(maps.Keys(a.before)) {
@@ -116,7 +121,8 @@ func (a *audit) losses(old int) (all []loss) {
 		}
 	}
 
-	// Every key selects a single shard, so only the requests show which keys the callers use.
+	// With one old shard, every key selects that shard, so only the requests show which keys the
+	// callers use.
 	used := slices.ContainsFunc(slices.Collect(maps.Keys(a.callerKeys)), func(hash uint64) bool { return a.splitKeys[hash] })
 	switch {
 	case old == 1 && len(a.splitKeys) > 0 && len(a.callerKeys) >= minCallerKeys && !used:

@@ -14,7 +14,8 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
-// encode returns the JSON of a value, and the value that is decoded from it. It fails if they differ.
+// encode returns the JSON of a value, and the value that is decoded from it. It fails if the round
+// trip changes the value.
 func encode[T any](value *T) (data []byte, decoded T, err error) {
 	err = protect(func() (err error) {
 		if data, err = json.Marshal(value); err != nil {
@@ -107,8 +108,8 @@ func checkType(name string, t reflect.Type) error {
 // typeChecker has the types that were visited.
 type typeChecker map[typeUse]bool
 
-// typeUse is a type in a value. In maps it is not addressable, and encoding/json ignores methods
-// with a pointer receiver.
+// typeUse is a type and whether its values are addressable. Map elements are not addressable, so
+// encoding/json ignores their methods with a pointer receiver.
 type typeUse struct {
 	reflect.Type
 	addressable bool
@@ -144,7 +145,8 @@ func (c typeChecker) check(path string, t typeUse) error {
 	return fmt.Errorf("%s has the type %v, which JSON cannot encode", path, t.Type)
 }
 
-// checkFields checks a struct. names are those of the JSON object, which embedded structs share.
+// checkFields checks a struct. names collects the member names of its JSON object, including the
+// names from embedded structs.
 func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) error {
 	for field := range t.Fields() {
 		if isHidden(field) {
@@ -182,7 +184,8 @@ func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) 
 	return nil
 }
 
-// jsonName returns the name of a field in JSON, and whether its own fields stand there instead.
+// jsonName returns the name of a field in JSON, and whether the field is an embedded struct whose
+// fields JSON inlines.
 func jsonName(field reflect.StructField) (name string, inline bool) {
 	t := field.Type
 	if t.Kind() == reflect.Pointer {
@@ -226,8 +229,9 @@ func encodes(use typeUse) bool {
 	return implements[json.Marshaler](t) || implements[encoding.TextMarshaler](t)
 }
 
-// decodes reports whether t decodes itself. A type that only checks its input, or reads former
-// versions, does not count: its fields are encoded as usual.
+// decodes reports whether t decodes itself. A type without a method for encoding does not count,
+// because its fields are encoded as usual. Its decoder may only validate input or read older
+// versions.
 func decodes(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
 	return encodes(typeUse{t, true}) && (implements[json.Unmarshaler](p) || implements[encoding.TextUnmarshaler](p))

@@ -17,7 +17,7 @@ type match struct{ old, next, length int }
 func (m match) skip(n int) match { return match{m.old + n, m.next + n, m.length - n} }
 
 // findMatches returns text that old and next share. The matches ascend in both, and do not overlap.
-// The first one begins next, and may be empty.
+// The first match is at the start of next, and may be empty.
 //
 // JSON repeats itself, so the nearest equal text often belongs to a neighboring entry. Following it
 // would put every later entry into the patch. Therefore the match that reaches furthest wins,
@@ -45,7 +45,8 @@ func findMatches(old, next []byte) []match {
 	return matches
 }
 
-// appendInOrder adds a match. If earlier ones lie behind it in the old text, the shorter side gives way.
+// appendInOrder adds a match. If earlier matches come after m in the old text, it keeps either
+// those matches or m, whichever covers more bytes.
 func appendInOrder(matches []match, m match) []match {
 	kept, displaced := len(matches), 0
 	for ; kept > 0 && matches[kept-1].old >= m.old && displaced < m.length; kept-- {
@@ -121,13 +122,14 @@ func (x *blockIndex) nearest(text []byte, want int) int {
 	return int(offsets[i])
 }
 
-// matchAfter returns the match that follows last in next, or an empty one if there is none. Of those
-// that reach equally far, it takes the closest.
+// matchAfter returns the match that follows last in next, or an empty match if there is none. Among
+// matches that reach equally far, it takes the closest.
 func (x *blockIndex) matchAfter(last match, next []byte) (best match) {
 	from := last.next + last.length
 	reach, limit, bestDistance := from, len(next), 0
 
-	// The blocks with the first differing byte come first: they show best where the text belongs.
+	// Try the blocks that contain the first differing byte first, because they locate the text most
+	// reliably.
 	for at := max(from-blockBytes+1, 0); at <= min(limit, len(next)-blockBytes); at++ {
 		want := at + last.old - last.next
 		found := x.nearest(next[at:], want)

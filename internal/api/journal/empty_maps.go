@@ -120,8 +120,8 @@ func indirect(v reflect.Value) reflect.Value {
 	return v
 }
 
-// restore returns text, the JSON of v, with the empty maps that it omits. It moves nothing else, so
-// that a patch stays small when a map becomes empty.
+// restore returns text, the JSON of v, after adding the empty maps that encoding/json omitted. It
+// moves nothing else, so that a patch stays small when a map becomes empty.
 func (o omittedMaps) restore(v reflect.Value, text []byte) []byte {
 	var missing []byte
 	inner := make(map[string]reflect.Value)

@@ -22,7 +22,7 @@ type File struct {
 
 	// Version identifies the stored keys, so that an import does not drop later events.
 	Version string `json:"version"`
-	// Damage says why no owner can load them. The file may be incomplete then.
+	// Damage says why no owner can load the journal. The file may be incomplete then.
 	Damage string `json:"damage,omitempty"`
 
 	Snapshot FileValue   `json:"snapshot"`          // the state, with all patches
@@ -48,7 +48,7 @@ func fileValue(l label, data []byte) FileValue {
 	return v
 }
 
-// stored undoes fileValue. required is whether there must be a value.
+// stored undoes fileValue. If required is true, a missing value is an error.
 func (v FileValue) stored(required bool) (l label, data []byte, err error) {
 	if v.Damaged != "" {
 		return l, nil, errors.New(`it is damaged: replace the field "damaged" by a "value"`)
@@ -70,8 +70,8 @@ func (v FileValue) stored(required bool) (l label, data []byte, err error) {
 // ErrNoJournal means that a shard has no stored journal.
 var ErrNoJournal = errors.New("the shard has no journal")
 
-// Export returns the journal of a shard, which may have an owner. Of a damaged journal it returns
-// what is left.
+// Export returns the journal of a shard, which may have an owner. If the journal is damaged, Export
+// returns the parts that remain.
 func Export(ctx context.Context, store Store, set string, index int) (File, error) {
 	count, err := StoredCount(ctx, store, set)
 	if err != nil {
@@ -126,8 +126,8 @@ func (f *File) fill(k keys, entries []kv.Entry) {
 	}
 }
 
-// salvage returns the values of a journal that cannot be parsed: those of the head's generation, or
-// else of the first one.
+// salvage returns the values of a journal that cannot be parsed. It uses the generation that the
+// head names, or the first generation if the head is unreadable.
 func (k keys) salvage(entries []kv.Entry) (c contents) {
 	first, _, _ := strings.Cut(strings.TrimPrefix(entries[0].Key, string(k)), "/")
 	generation := string(k) + first + "/"
@@ -158,7 +158,8 @@ func (k keys) version(entries []kv.Entry) string {
 	return fmt.Sprintf("%.8x", digest.Sum(nil))
 }
 
-// encode returns the snapshot and the records of a file. limit is for records of several events.
+// encode returns the snapshot and the records of a file. limit bounds the bytes of a record that
+// contains several events.
 func (f File) encode(limit int) (snapshot []byte, records [][]byte, err error) {
 	if _, snapshot, err = f.Snapshot.stored(false); err != nil {
 		return nil, nil, fmt.Errorf("the snapshot: %w", err)

@@ -16,16 +16,16 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// formerPrefix begins the keys of a set's former copy, which has the keys that Reshard has replaced.
-// A node deletes it when a write needs its room; see state.FormerPrefix.
+// formerPrefix returns the key prefix of a set's former copy, which holds the keys that Reshard
+// replaced. A node deletes the copy when a write needs the room; see state.FormerPrefix.
 func formerPrefix(set string) string { return state.FormerPrefix + url.PathEscape(set) + "/" }
 
 func manifestKey(set string) string { return formerPrefix(set) + "manifest" }
 
-// pinKey exists while the former copy is the only one.
+// pinKey returns the key that exists while the former copy is the only copy of the journals.
 func pinKey(set string) string { return formerPrefix(set) + state.FormerPin }
 
-// areaPrefix stands for SetPrefix in a former copy.
+// areaPrefix returns the prefix that replaces SetPrefix in the keys of a former copy.
 func areaPrefix(set string, area int) string { return fmt.Sprint(formerPrefix(set), area, "/") }
 
 // manifest describes a former copy.
@@ -34,7 +34,7 @@ type manifest struct {
 	Count     int    `json:"count"`
 	Digest    string `json:"digest"`          // of the copy
 	Successor string `json:"successor"`       // the digest of the journals that have replaced it
-	Lossy     bool   `json:"lossy,omitempty"` // these lack data
+	Lossy     bool   `json:"lossy,omitempty"` // the successor journals lack data
 }
 
 // formerCopy is a complete former copy. The zero value is none.
@@ -59,7 +59,7 @@ func digestOf(ops []Op) string {
 	return fmt.Sprintf("%.16x", digest.Sum(nil))
 }
 
-// list returns the operations that write the keys under prefix again, under SetPrefix.
+// list reads the keys under prefix, and returns operations that write them under SetPrefix.
 func (a Admin) list(ctx context.Context, prefix string) (ops []Op, _ error) {
 	entries, err := a.Store.List(ctx, prefix, 0)
 	for _, e := range entries {
@@ -102,13 +102,13 @@ func (s stopped) writeArea(ctx context.Context, c formerCopy, further ...[]Op) e
 
 	err := s.commit(ctx, append(pack(ops, s.limits), further...)...)
 	if err != nil {
-		_ = s.commit(ctx, []Op{s.dropArea(c.Area)}) // or doctor names it
+		_ = s.commit(ctx, []Op{s.dropArea(c.Area)}) // if this fails, doctor reports the leftover keys
 	}
 	return err
 }
 
-// keepOnly makes c the former copy, and removes all other keys under formerPrefix. It writes c again
-// if that has had to give way.
+// keepOnly makes c the former copy, and removes all other keys under formerPrefix. It writes c
+// again if c was deleted to make room.
 func (s stopped) keepOnly(ctx context.Context, c formerCopy) error {
 	switch stored, err := s.readCopy(ctx); {
 	case err == nil && stored.manifest == c.manifest:
@@ -189,11 +189,12 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 }
 
 // vacate pins the former copy and deletes the journals, unless the copy has gone since it was read.
-// A key that no release can read takes their place, so that neither a worker nor Reshard starts with
-// empty states.
+// It writes an unreadable placeholder key in their place, so that neither a worker nor Reshard
+// starts with empty states.
 //
-// First it proves that the restore has room, by filling the spare area with as much as that will
-// write before its last transaction, which frees more than it takes.
+// First vacate checks that the restore fits into the quota. It fills the spare area with as much
+// data as the restore writes before its last transaction. The last transaction needs no check,
+// because it frees more room than it takes.
 func (s stopped) vacate(ctx context.Context, former formerCopy) error {
 	placeholder := Op{Kind: OpSet, Key: keysOf(s.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")}
 

@@ -23,12 +23,12 @@ type Host struct {
 	Log          *slog.Logger
 	Late         *late.Meter // may be nil
 
-	// Untouched follows the Store's Commit of t at a revision. It reports whether the keys under
-	// t.Prefix are certainly as they were at t.Since, except for the changes of t. If so, there are
-	// n of them. It does not block.
+	// Untouched is called after Store.Commit has committed t at the revision at. It reports whether
+	// t is known to be the only change to the keys under t.Prefix since t.Since. n is the number of
+	// keys that the caller expects there. Untouched does not block.
 	Untouched func(t Txn, at kv.Revision, n int) bool
 
-	// Context is that of the shard. GiveUp ends it, so that the shard passes on.
+	// Context is the shard's context. GiveUp ends it, so that the shard moves to another owner.
 	Context context.Context
 	GiveUp  context.CancelCauseFunc
 
@@ -39,8 +39,8 @@ type Host struct {
 	Hangs    *Hangs
 	Reporter *Reporter
 
-	// Serve ends the loading of the shard, and sets its handlers for calls with a request ID and for
-	// the others.
+	// Serve ends the loading of the shard, and sets its handlers for calls with a request ID and
+	// for calls without an ID.
 	Serve func(requests Handler, others transport.Handler) error
 
 	// MinRecords, if not 0, replaces the constant minRecords. Tests lower it.
@@ -49,8 +49,8 @@ type Host struct {
 
 // Store is the cluster's keys, on a node or over HTTP. Its errors are *outcome.Error.
 type Store interface {
-	// List returns the keys with a prefix in order, up to limit if that is not 0. It sees all changes
-	// up to the one that gave the shard to this owner. The values are read-only.
+	// List returns the keys with a prefix in order, up to limit if that is not 0. It sees all
+	// changes up to the change that gave the shard to this owner. The values are read-only.
 	List(ctx context.Context, prefix string, limit int) ([]kv.Entry, error)
 	// Commit is kv.Store.Commit.
 	Commit(ctx context.Context, t Txn) (kv.TxnResult, error)
@@ -68,7 +68,8 @@ type Txn struct {
 	Key      string // must be at Revision, unless it is empty
 	Revision kv.Revision
 
-	// Prefix, if not empty, announces a call of Host.Untouched. It is not a condition.
+	// Prefix, if not empty, tells the Store that Host.Untouched will be called for this
+	// transaction. It is not a condition.
 	Prefix string
 	Since  kv.Revision
 
@@ -110,7 +111,8 @@ type Guard struct {
 // SetHandler sets the shard's handler of calls with a request ID.
 func (g *Guard) SetHandler(h Handler) { g.handler.Store(&h) }
 
-// Handler returns the handler for one such call. Before SetHandler, that refuses it as not done.
+// Handler returns the handler for one call with a request ID. Until SetHandler is called, the
+// handler refuses the call with the outcome NotDone.
 func (g *Guard) Handler(r Request) transport.Handler {
 	return func(ctx context.Context, call transport.Message) (transport.Message, error) {
 		if h := g.handler.Load(); h != nil {
@@ -120,8 +122,8 @@ func (g *Guard) Handler(r Request) transport.Handler {
 	}
 }
 
-// SnapshotErr returns why the last snapshot has failed, nil if none has or a later one
-// has succeeded.
+// SnapshotErr returns the error of the latest snapshot, or nil if that snapshot succeeded or there
+// was none.
 func (g *Guard) SnapshotErr() error {
 	if err := g.snapshotErr.Load(); err != nil {
 		return *err

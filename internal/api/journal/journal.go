@@ -18,8 +18,8 @@ import (
 // MaxEvent limits an encoded event, in bytes.
 const MaxEvent = 1_000_000
 
-// Journal is shard.Journal and shard.Machine, which document it. Its errors are *outcome.Error
-// without an operation and a name.
+// Journal implements shard.Journal and shard.Machine, which document it. Its errors are
+// *outcome.Error without an operation and a name.
 type Journal[State, Event any] struct {
 	host    Host
 	apply   Apply[State, Event]
@@ -165,8 +165,8 @@ func (j *Journal[State, Event]) Do(ctx context.Context, event Event, r Request) 
 	return result, err
 }
 
-// Append is shard.Journal.Append. It returns the result of the event, or that of the first one with
-// the same request ID. The result is read-only.
+// Append is shard.Journal.Append. It returns the result of the event, or the result of the first
+// event with the same request ID. The result is read-only.
 func (j *Journal[State, Event]) Append(ctx context.Context, event Event, r Request) ([]byte, error) {
 	p := &pending[Event]{request: r, queued: time.Now(), done: make(chan error, 1)}
 	err := j.submit(ctx, p, event)
@@ -174,7 +174,8 @@ func (j *Journal[State, Event]) Append(ctx context.Context, event Event, r Reque
 		return p.result, nil
 	}
 
-	// A write and the context of a handler end with the shard, but report only its cause.
+	// When the shard ends, a write or a handler fails with only the cause of the shard's context.
+	// Report kv.ErrNotHeld as well.
 	if j.host.Context.Err() != nil && !errors.Is(err, kv.ErrNotHeld) {
 		err = outcome.AtLeast(lost(j.host.Context), outcome.Of(err))
 	}

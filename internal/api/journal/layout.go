@@ -205,8 +205,9 @@ func (k keys) values(g uint64, snapshot []byte, records [][]byte, limits Limits)
 // chunk returns the size of the chunks of a snapshot.
 func (l Limits) chunk() int { return max(min(l.ValueBytes, maxValue), 1) }
 
-// pack divides operations into at least one transaction, each with room for three more. The last
-// one is the fullest: it will delete what they replace, so only the others need room in the quota.
+// pack divides operations into at least one transaction, each with room for three more operations.
+// The last transaction is the fullest. It also deletes the keys that are being replaced, so only
+// the earlier transactions need free room in the quota.
 func pack(ops []Op, limits Limits) (txns [][]Op) {
 	const otherOps = 3 // two deletions and the head
 
@@ -224,7 +225,8 @@ func pack(ops []Op, limits Limits) (txns [][]Op) {
 }
 
 // planGeneration returns the transactions that write the generation after g, without the operations
-// on the head. The first operation deletes an earlier attempt, and the last one generation g.
+// on the head. The first operation deletes an earlier attempt, and the last operation deletes
+// generation g.
 func (k keys) planGeneration(g uint64, snapshot []byte, records [][]byte, limits Limits) [][]Op {
 	txns := pack(k.values(g+1, snapshot, records, limits), limits)
 	txns[0] = slices.Insert(txns[0], 0, Op{Kind: OpDeletePrefix, Key: k.generation(g + 1)})
@@ -233,15 +235,15 @@ func (k keys) planGeneration(g uint64, snapshot []byte, records [][]byte, limits
 }
 
 const (
-	// recordOverhead is about what the key of a record takes of the quota.
+	// recordOverhead is roughly how many bytes of the quota the key of a record uses.
 	recordOverhead = 200
-	// minRecords is the number of small records from which a snapshot pays.
+	// minRecords is the number of small records at which a snapshot becomes worthwhile.
 	minRecords = 64
 )
 
-// isSnapshotDue reports whether a snapshot of this size should be replaced, if so many records with
-// so many bytes follow it. So the records stay below half of a large snapshot, and snapshots cost a
-// constant number of bytes for each byte of a record.
+// isSnapshotDue reports whether a snapshot of this size should be replaced, given the number and
+// the total size of the records that follow it. The rule keeps the records below half the size of a
+// large snapshot, and makes snapshots cost a constant number of bytes for each byte of a record.
 func isSnapshotDue(snapshot, records, recordBytes, minRecords int) bool {
 	tail := recordBytes + records*recordOverhead
 	return tail >= snapshot/2 && (records >= minRecords || tail >= maxValue)

@@ -56,8 +56,8 @@ func (apply Apply[State, Event]) load(k keys, c contents, hangs *Hangs) (l loade
 	return loaded[State]{state: l.state, receipts: append(l.receipts, receipts...)}, err
 }
 
-// hasEvents reports whether the records have events instead of patches. Releases up to 0.12.0 have
-// stored events, and an import can.
+// hasEvents reports whether the records have events instead of patches. Releases up to 0.12.0
+// stored events, and an import can do so too.
 func (c contents) hasEvents() bool {
 	return len(c.records) > 0 && !c.head.patches && !slices.ContainsFunc(c.records, isPatch)
 }

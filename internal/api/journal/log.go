@@ -69,7 +69,8 @@ func (l *log) isSnapshotDue() bool {
 	return isSnapshotDue(len(l.snapshot), len(l.records), l.recordBytes, cmp.Or(l.host.MinRecords, minRecords))
 }
 
-// append adds a record with a patch. Before the first one, it writes a head that announces patches.
+// append adds a record with a patch. Before the first such record, it writes a head that announces
+// patches.
 func (l *log) append(record []byte) error {
 	if next := l.head; !next.patches {
 		next.patches = true
@@ -88,7 +89,8 @@ func (l *log) append(record []byte) error {
 	return l.verify()
 }
 
-// replace replaces the snapshot and all records by a new snapshot. extra is as for writeGeneration.
+// replace replaces the snapshot and all records by a new snapshot. Each transaction also contains
+// the extra operations.
 func (l *log) replace(snapshot []byte, extra ...Op) error {
 	if err := l.writeGeneration(snapshot, nil, extra...); err != nil {
 		return err
@@ -98,8 +100,9 @@ func (l *log) replace(snapshot []byte, extra ...Op) error {
 	return l.verify()
 }
 
-// verify follows each write that is to be acknowledged, and makes sure that the next owner would
-// load what this one has. It undoes changes from outside, or else gives the shard up.
+// verify runs after each write, before the write is acknowledged. It checks that the next owner
+// would load the same journal as this owner has. It undoes changes by other programs, or gives the
+// shard up if it cannot.
 func (l *log) verify() error {
 	if l.isIntact() {
 		return nil
@@ -136,14 +139,14 @@ func (l *log) isIntact() bool {
 	return true
 }
 
-// watched returns t with what Host.Untouched needs.
+// watched returns t with the fields set that Host.Untouched needs.
 func (l *log) watched(t Txn) Txn {
 	t.Prefix, t.Since = string(l.keys), l.checked
 	return t
 }
 
-// writeGeneration replaces all keys by those of the next generation. Each of its transactions also
-// has the extra operations.
+// writeGeneration replaces all keys with the keys of the next generation. Each of its transactions
+// also has the extra operations.
 func (l *log) writeGeneration(snapshot []byte, records [][]byte, extra ...Op) error {
 	if err := l.create(); err != nil {
 		return err
@@ -182,7 +185,8 @@ func (l *log) clean() {
 	}
 }
 
-// create writes the head of a new journal. That is a change of its own, because settle needs a head.
+// create writes the head of a new journal. It uses a separate transaction, because settle needs a
+// head.
 func (l *log) create() error {
 	if l.revision != 0 {
 		return nil
@@ -190,8 +194,9 @@ func (l *log) create() error {
 	return refused(l.commit(l.keys.setHead(l.head)))
 }
 
-// commit applies a transaction once. Its last operation is on a record or the head. Transactions
-// that must not be repeated after a later one rewrite the head, so that no copy of them applies.
+// commit applies a transaction once. Its last operation is on a record or the head. A transaction
+// rewrites the head if it must not be repeated after a later transaction. A delayed duplicate then
+// fails its condition on the head's revision.
 func (l *log) commit(ops ...Op) error {
 	ctx := l.host.Context
 	backoff := retry.Backoff{Min: minRetryPause, Max: maxRetryPause}
@@ -229,12 +234,13 @@ func (l *log) txn(ops ...Op) Txn {
 	return t
 }
 
-// settle follows a transaction that has an unknown outcome, or whose conditions have failed. last is
-// its last operation. Afterwards the transaction cannot take effect any more. It has done so if done
-// is true; otherwise repeating it is safe. settle fails only if the shard's context has ended, and
-// ends it if the journal cannot continue.
+// settle resolves a transaction whose outcome is unknown or whose conditions failed. last is the
+// transaction's last operation. After settle, the transaction can no longer take effect. done
+// reports whether it did take effect; if not, it is safe to retry. settle fails only if the shard's
+// context has ended. It ends that context itself if the journal cannot continue.
 func (l *log) settle(last Op) (done bool, err error) {
-	// Whether or not its conditions hold, the head is at another revision afterwards.
+	// Rewrite the head. Whether or not the conditions of this write hold, the head is then at
+	// another revision.
 	if l.revision != 0 {
 		if _, err := l.decide(l.txn(l.keys.setHead(l.head))); err != nil {
 			return false, err

@@ -20,7 +20,7 @@ var errPatch = errors.New("its patch is damaged, or does not fit the state befor
 
 func isPatch(record []byte) bool { return bytes.HasPrefix(record, []byte(patchMark)) }
 
-// patchHead returns the start of each patch that produces text.
+// patchHead returns the mark and the checksum that begin any patch whose output is text.
 func patchHead(text []byte) []byte {
 	return fmt.Appendf(nil, "%s%08x ", patchMark, crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli)))
 }
@@ -91,8 +91,9 @@ func parsePatch(patch []byte) (pieces []piece, _ error) {
 	return pieces, nil
 }
 
-// compose returns one patch with the effect of at least one. It merges them in pairs, as a merge sort
-// does. Applying one after the other would copy the whole state for each.
+// compose merges one or more patches into a single patch with the same effect. It merges them in
+// pairs, as a merge sort does. Applying the patches one by one would copy the whole state for each
+// patch.
 func compose(patches [][]piece) ([]piece, error) {
 	if len(patches) == 1 {
 		return patches[0], nil
@@ -159,8 +160,9 @@ func applyPatches(text []byte, patches [][]byte) ([]byte, error) {
 	return text, nil
 }
 
-// applyRecords returns text after the patches of records, with their receipts. If a record is damaged,
-// it returns the result of the records before it. applied counts those.
+// applyRecords returns text after the patches of records, with their receipts. If a record is
+// damaged, it returns the result of the records before it. applied is the number of records that
+// were applied.
 func applyRecords(text []byte, records [][]byte) (_ []byte, receipts []*receipt, applied int) {
 	var patches [][]byte
 	var added [][]*receipt

@@ -11,10 +11,11 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
-// readMark begins the body "?NAME JSON" of a read, which travels in place of an event. No JSON begins with it.
+// readMark is the first character of a read's body, "?NAME JSON", which is sent in place of an
+// event. No JSON value begins with this character.
 const readMark = "?"
 
-// reader returns the JSON of the reply to the JSON of a query.
+// reader answers a query. Both the query and the reply are JSON.
 type reader[State any] func(state *State, query []byte) ([]byte, error)
 
 func checkReadName(name string) error {

@@ -16,7 +16,7 @@ const (
 	reportPrefix = "kith/journal-reports/"
 	// reportTime is how long the writer tries to store a report.
 	reportTime = 5 * time.Second
-	// maxReport is the lowest value_bytes.
+	// maxReport limits the text of a report, in bytes. It equals the lowest possible value_bytes.
 	maxReport = 1024
 
 	// A shared value is reported once in sharedPause, and the report lasts for sharedTTL.

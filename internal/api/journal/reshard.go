@@ -16,28 +16,30 @@ import (
 	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
-// KeyHash returns the number whose remainder is the shard of a key; see shard.Of.
+// KeyHash returns the hash of a key. The key's shard is the hash modulo the number of shards; see
+// shard.Of.
 func KeyHash(key string) uint64 {
 	var short [128]byte // avoids an allocation
 	sum := sha256.Sum256(append(short[:0], key...))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// reshardKey exists while the journals of another count, which is its value, are incomplete. The
-// leading zero makes it the first key of the set, so that StoredCount still returns count.
+// reshardKey returns the key that exists while the journals for a new count are incomplete. Its
+// value is the new count. The leading zero makes it the first key of the set, so that StoredCount
+// still returns the old count.
 func reshardKey(set string, count int) string {
 	return fmt.Sprintf("%s0%d/reshard", SetPrefix(set), count)
 }
 
-// After a full stop, workers stay in their group until their sessions end. Reshard looks every
+// After a full stop, workers stay in their group until their sessions end. Reshard checks every
 // workersPoll whether they have gone. workersPatience outlasts the longest session of a node.
 const workersPoll, workersPatience = 500 * time.Millisecond, 70 * time.Second
 
 // Split is the function of shard.Reshard.
 type Split[State any] func(from *State, to func(key string) *State)
 
-// Reshard is shard.Reshard. It writes the new journals beside the old ones, and then deletes those
-// in one change. allowed names the losses that are intended.
+// Reshard is shard.Reshard. It writes the new journals beside the old ones, and then deletes the
+// old journals in one change. allowed names the losses that are intended.
 func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], split Split[State], allowed []string) error {
 	if err := cmp.Or(CheckType[State]("state"), CheckType[Event]("event")); err != nil {
 		return refused(err)
@@ -114,21 +116,21 @@ func (s stopped) convert(ctx context.Context, journals []Op, lossy bool) error {
 	return err // after an unknown outcome either copy may be the right one, and the manifest says which
 }
 
-// settleCopy is keepOnly, whose failure does not fail a Reshard.
+// settleCopy calls keepOnly and only logs a failure, which must not fail the Reshard.
 func (s stopped) settleCopy(ctx context.Context, c formerCopy) {
 	if err := s.keepOnly(ctx, c); err != nil {
 		s.Log.Warn("cannot update the former journals after a reshard", "shards", s.Set, "error", err)
 	}
 }
 
-// switchOver replaces the journals in the first of three ways that fits into the quota. Wherever it
-// is interrupted, the set has the copy that belongs to its journals, or no copy.
+// switchOver replaces the journals in one of three ways, and uses the first way that fits into the
+// quota. Wherever it is interrupted, the set has the copy that belongs to its journals, or no copy.
 func (s stopped) switchOver(ctx context.Context, journals []Op, earlier, next formerCopy) (err error) {
 	atOnce := func(changeCopy Op) error {
 		return s.replaceAll(ctx, journals, []Op{keepCopies}, []Op{changeCopy})
 	}
 
-	// The next copy replaces the earlier one.
+	// First way: the next copy replaces the earlier copy.
 	if next.Area != earlier.Area {
 		err = s.writeArea(ctx, next)
 	}
@@ -141,7 +143,7 @@ func (s stopped) switchOver(ctx context.Context, journals []Op, earlier, next fo
 		return refused(err)
 	}
 
-	// The earlier copy goes with the old journals.
+	// Second way: keep no copy, and delete the earlier copy together with the old journals.
 	if err := s.commit(ctx, []Op{s.dropArea(1 - earlier.Area)}); err != nil {
 		return refused(err)
 	}
@@ -149,7 +151,7 @@ func (s stopped) switchOver(ctx context.Context, journals []Op, earlier, next fo
 		return err
 	}
 
-	// The new journals get all the room, also that of other sets' copies.
+	// Third way: delete the copy first, and let the new journals displace the copies of other sets.
 	if err := s.commit(ctx, []Op{s.dropCopy()}); err != nil {
 		return refused(err)
 	}
@@ -170,7 +172,8 @@ func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op
 		Lossy:     lossy,
 	}
 
-	// The only complete copy stays while the journals have nothing that it lacks.
+	// If the previous reshard lost data and the journals have not changed since, keep the earlier
+	// copy. It is the only copy that has all the data.
 	if earlier.Lossy && m.Digest == earlier.Successor {
 		earlier.Successor = m.Successor
 		return earlier, nil
@@ -264,8 +267,9 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 	return parts, nil
 }
 
-// heirs returns the new shards that must know a request to an old one, as the first index and the
-// distance between them: the shard of its key, or else all that can get keys of the old shard.
+// heirs returns the new shards that must remember a request to an old shard, as a first index and a
+// step. If the request's key selects the old shard, the only heir is the key's new shard. Otherwise
+// the heirs are all new shards that can receive keys of the old shard.
 func heirs(keyHash uint64, index, old, count int) (first, step int) {
 	if keyHash != 0 && keyHash%uint64(old) == uint64(index) {
 		return int(keyHash % uint64(count)), count
@@ -316,12 +320,14 @@ func (s stopped) mark() Op {
 	return Op{Kind: OpSet, Key: reshardKey(s.Set, s.stored), Value: []byte(strconv.Itoa(s.Count))}
 }
 
-// replaceAll replaces the stored journals by those of s.Count. Each transaction has room for one
-// extra operation: the last one gets last, and the others get early.
+// replaceAll replaces the stored journals with the journals for s.Count shards. Each transaction
+// has room for one extra operation. The argument last is added to the final transaction, and early
+// to all others.
 func (s stopped) replaceAll(ctx context.Context, journals, early, last []Op) error {
 	txns := pack(journals, s.limits)
 	for i := range txns {
-		// Each transaction has the mark, because one without a reply can take effect after the cleanup.
+		// Each transaction but the last writes the mark, because a transaction whose reply was lost
+		// can take effect after the cleanup.
 		extra, end := early, []Op{s.mark()}
 		if i == len(txns)-1 {
 			extra, end = last, s.finish(s.stored, s.stored)

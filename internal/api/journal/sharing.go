@@ -27,7 +27,8 @@ type sharingFinder struct {
 	path   []step
 }
 
-// address has a type, because a struct begins where its first field does.
+// address identifies a value in memory. It includes the type, because a struct and its first field
+// have the same address.
 type address struct {
 	at uintptr
 	of reflect.Type
@@ -63,7 +64,8 @@ func (f *sharingFinder) visit(live, decoded reflect.Value) bool {
 	return false
 }
 
-// isSplit reports whether the memory that live refers to already has another copy than decoded.
+// isSplit reports whether the memory that live refers to was seen before with a different decoded
+// copy.
 func (f *sharingFinder) isSplit(live, decoded reflect.Value) bool {
 	key := address{live.Pointer(), live.Type()}
 	former, seen := f.copies[key]

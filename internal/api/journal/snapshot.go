@@ -7,12 +7,13 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
-// borrow lets its transaction exceed the quota a little. Package state knows the key.
+// borrow is an operation that lets its transaction exceed the quota slightly. Package state
+// recognizes the key.
 var borrow = Op{Kind: OpGet, Key: "kith/reserve"}
 
-// store makes text the stored state, and adds receipts. It writes a record if it can, and otherwise a
-// snapshot. That has no limit on its size, and needs no room in the quota unless the state has grown.
-// patches is the answer of Host.AllowsPatches.
+// store makes text the stored state, and adds receipts. It writes a record if it can, and otherwise
+// a snapshot. A snapshot has no size limit, and needs no room in the quota unless the state has
+// grown. patches is the answer of Host.AllowsPatches.
 func (j *Journal[State, Event]) store(text []byte, added []*receipt, patches bool) error {
 	if !patches {
 		if err := j.amendSnapshot(text, added); !hasNoRoom(err) {
@@ -35,7 +36,7 @@ func (j *Journal[State, Event]) store(text []byte, added []*receipt, patches boo
 	}
 
 	err := j.writeSnapshot(text, added)
-	if j.crowded && len(j.text)-len(text) > len(record)+recordOverhead { // it takes less room than it saves the snapshot
+	if j.crowded && len(j.text)-len(text) > len(record)+recordOverhead { // the record shrinks the next snapshot by more than its own size
 		return j.log.append(record)
 	}
 	return err
@@ -47,8 +48,8 @@ func hasNoRoom(err error) bool {
 
 // writeSnapshot replaces the snapshot and the records by text, with the known and the added receipts.
 //
-// While a snapshot is due and does not fit, the journal is crowded: more records would take the room
-// that the snapshot waits for.
+// While a snapshot is due and does not fit, the journal is marked as crowded. It then avoids new
+// records, which would use up the room that the snapshot needs.
 func (j *Journal[State, Event]) writeSnapshot(text []byte, added []*receipt) error {
 	snapshot := appendReceipts(j.requests.appendTo(slices.Clip(text)), added...)
 	err := j.log.replace(snapshot)
@@ -79,8 +80,9 @@ func (j *Journal[State, Event]) compact() {
 	}
 }
 
-// saveReplayed stores the state that a load has built from events, so that they never run again. Then
-// it opens the gate. If the state cannot be stored, the events stay until the first batch that can.
+// saveReplayed stores the state that a load has built from events, so that they never run again.
+// Then it opens the gate. If the state cannot be stored, the events stay until a later batch stores
+// its state.
 func (j *Journal[State, Event]) saveReplayed() {
 	defer j.gate.open()
 

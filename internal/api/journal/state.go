@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// Decoding costs several times as much as encoding, so an owner does not do it for every batch. It
-// does for its first checkFirst batches, for every checkEvery-th, and for states of up to smallState
-// bytes. So a program's tests meet the state as the next owner would load it.
+// Decoding costs several times as much as encoding, so an owner does not decode its state after
+// every batch. It decodes after its first checkFirst batches, after every checkEvery-th batch, and
+// whenever the state has at most smallState bytes. A program's tests therefore see the state as the
+// next owner would load it.
 const checkFirst, checkEvery, smallState = 8, 256, 4 << 10
 
 // encodedState is a state with its JSON.
@@ -19,8 +20,9 @@ type encodedState[State any] struct {
 	took   time.Duration // to encode and check it
 }
 
-// encodeState returns the JSON of a state. If thorough is true, or if that is cheap or necessary, it
-// also checks the JSON, and returns the state that it has decoded.
+// encodeState returns the JSON of a state. It also decodes the JSON as a check, and returns the
+// decoded state, if thorough is true, if the state is small, or if decoding might fail or change
+// the state.
 func encodeState[State any](state *State, of shape, thorough bool) (e encodedState[State], _ error) {
 	began := time.Now()
 	err := protect(func() error {

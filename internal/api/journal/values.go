@@ -63,7 +63,8 @@ func isLeaf(v reflect.Value) bool {
 
 func encodesItself(v reflect.Value) bool { return encodes(typeUse{v.Type(), v.CanAddr()}) }
 
-// in takes the step in a value of the same type. The result is not valid if v lacks that part.
+// in applies the step to v, which has the same type as s.from. The result is not valid if v lacks
+// that part.
 func (s step) in(v reflect.Value) reflect.Value {
 	switch {
 	case v.Kind() == reflect.Map:
@@ -105,7 +106,7 @@ func (s step) String() string {
 	return fmt.Sprintf("[%d]", s.index)
 }
 
-// shape is what the stored fields of a type can contain.
+// shape describes what the stored fields of a type can contain.
 type shape struct {
 	ownDecoder bool                  // a part decodes itself, and so may refuse or lose what was encoded
 	deep       bool                  // the JSON can have any depth, also more than encoding/json decodes

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// A call of the user's function hangs if it outlasts hangTicks ticks. Counting ticks excuses a
-	// process that was paused.
+	// A call of the user's function hangs if it outlasts hangTicks ticks. Counting ticks instead of
+	// time avoids a false alarm after the process was paused.
 	tickTime, hangTicks = 5 * time.Second, 12
-	// If such a call returns after all, the function is only slow. Later calls get slowFactor times
-	// as long as it has taken.
+	// If such a call returns after all, the function is only slow. The limit for later calls is
+	// then slowFactor times the duration of that call.
 	slowFactor = 4
 )
 
@@ -97,7 +97,8 @@ type Hangs struct {
 	errs      sync.Map     // of error, by the journal and the revision of its last change
 }
 
-// load calls replay, unless a call for the same revision still hangs. Then it returns that error.
+// load calls replay, unless a call for the same revision still hangs. In that case it returns the
+// error of the hanging call.
 func (h *Hangs) load(l *log, replay func() error) error {
 	key := fmt.Sprint(l.keys, l.checked)
 	if former, ok := h.errs.Load(key); ok {

@@ -48,8 +48,9 @@ func (j *Journal[State, Event]) abandon(batch []*pending[Event]) {
 	}
 }
 
-// gather lets the callers that were just answered run, as long as they return with events. Otherwise
-// they would form two groups that take turns, and each write would have half as many events.
+// gather yields to the callers that were just answered, for as long as they keep submitting new
+// events. Otherwise the callers would form two groups that take turns, and each write would have
+// half as many events.
 func (j *Journal[State, Event]) gather(expected int) {
 	for queued, yields := j.queued(), 0; expected > 1 && queued < expected && yields < maxYields; {
 		j.host.Late.Yield()
@@ -93,8 +94,8 @@ func (j *Journal[State, Event]) take() []*pending[Event] {
 	return batch
 }
 
-// fitting returns how many of the events fit into a batch. The first always does. Their size
-// stands for the size of their effect, which should fit into a record.
+// fitting returns how many of the events fit into a batch. The first always does. The size of the
+// events is an estimate of the size of their effect, which should fit into a record.
 func (j *Journal[State, Event]) fitting(events iter.Seq2[int, *pending[Event]]) (n int) {
 	size := 0
 	for _, p := range events {
@@ -106,7 +107,8 @@ func (j *Journal[State, Event]) fitting(events iter.Seq2[int, *pending[Event]]) 
 	return n
 }
 
-// process answers the callers of a batch. It returns the number of callers that are answered or wait.
+// process answers the callers of a batch. It returns the number of callers that it has answered,
+// plus the number still queued.
 func (j *Journal[State, Event]) process(batch []*pending[Event]) (callers int) {
 	for rest := batch; len(rest) > 0; {
 		var fresh []*pending[Event]
@@ -118,7 +120,8 @@ func (j *Journal[State, Event]) process(batch []*pending[Event]) (callers int) {
 }
 
 // admit answers the repeated requests of a batch, and returns the other events. It stops at a
-// request that repeats one of those, because the answer depends on their write.
+// request that repeats a new event of the same batch, because the answer depends on whether that
+// event is stored.
 func (j *Journal[State, Event]) admit(batch []*pending[Event]) (fresh, rest []*pending[Event]) {
 	admitted, now := make(receiptIndex), j.requests.now()
 	for i, p := range batch {

@@ -16,8 +16,8 @@ import (
 // InUse reports whether another socket has the address.
 func InUse(err error) bool { return is(err, syscall.EADDRINUSE) }
 
-// InUseAdvice says how to find the socket that has a port. It need not be a listener: the system
-// gives outgoing connections any free port of its ephemeral range.
+// InUseAdvice says how to find the socket that has a port. That socket need not be a listener: the
+// system gives outgoing connections any free port of its ephemeral range.
 func InUseAdvice(port uint16) string {
 	return fmt.Sprintf("a server or an outgoing connection has that port (see: ss -antup sport = :%d)", port)
 }
