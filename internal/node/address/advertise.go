@@ -12,8 +12,8 @@ import (
 	"github.com/kith-go/kith/internal/node/setup/endpoint"
 )
 
-// formerPortsTime is how long a node keeps its former ports after it has left them, so that all nodes
-// have heard of the new ones.
+// formerPortsTime is how long a node keeps its former ports open after it has moved to new ones, so
+// that all nodes have time to learn the new ports.
 const formerPortsTime = 15 * time.Second
 
 // maintainAddress corrects and checks the address at which other nodes reach this one. It blocks
@@ -100,8 +100,8 @@ func (k Keeper) followCalls(ctx context.Context, visits chan<- struct{}) {
 	endRepair()
 }
 
-// repairAfterLoss checks the new address of a node that has lost its former one. A node that has joined
-// lists the address first. It blocks until that is done, or ctx ends.
+// repairAfterLoss checks the new address of a node that has lost its former address. A node that has
+// joined first writes the new address to the peers list. It blocks until that is done, or ctx ends.
 func (k Keeper) repairAfterLoss(ctx context.Context, ip netip.Addr) {
 	if k.Endpoint.ListsMove(ip) {
 		k.Raft.Mover().PublishAddress(ctx, ip.String(), k.Endpoint.OwnAddresses())
@@ -109,7 +109,7 @@ func (k Keeper) repairAfterLoss(ctx context.Context, ip netip.Addr) {
 	k.Raft.Mover().CheckAddress(ctx)
 }
 
-// logEntry logs a change of the entry's state, and returns now.
+// logEntry logs a change in the state of this node's entry, and returns the new state.
 func (k Keeper) logEntry(before, now endpoint.EntryState) endpoint.EntryState {
 	switch addr := k.Link.Addr(); {
 	case now == before:
@@ -123,8 +123,8 @@ func (k Keeper) logEntry(before, now endpoint.EntryState) endpoint.EntryState {
 	return now
 }
 
-// watchEntry asks for this node's address whenever its entry has a placeholder, until ctx ends.
-// It also passes each change of the list on to followCalls.
+// watchEntry asks the cluster to list this node's address again whenever its entry has a placeholder,
+// until ctx ends. It also passes each change of the list on to followCalls.
 func (k Keeper) watchEntry(ctx context.Context) {
 	for change := range k.List.Watch(ctx) {
 		wakeup.Signal(k.PeersChanged)

@@ -16,19 +16,22 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Connections outlive DNS, and remembered addresses replace it, so nothing else shows that it is
-// down. A node looks up one host name of its list after the other, and repeats one that fails.
+// A DNS outage can go unnoticed, because open connections need no DNS and new ones fall back on
+// remembered addresses. So a node looks up the host names in its list in turn, and retries a lookup
+// that fails.
 const (
-	// lookupPause is the time between two lookups. A large cluster makes lookupsPerSecond in all.
+	// lookupPause is the time between two lookups. In a large cluster the pause is longer, so that all
+	// nodes together make at most lookupsPerSecond.
 	lookupPause      = 4 * time.Second
 	lookupsPerSecond = 10
 	// lookupTimeout is the same as in the message engines.
 	lookupTimeout = 2 * time.Second
-	// lookupRetry is the pause after a failure, and dnsPatience how long they may continue.
+	// lookupRetry is the pause after a failure. dnsPatience is how long lookups must fail before the
+	// node reports a problem.
 	lookupRetry = time.Second
 	dnsPatience = 5 * time.Second
-	// unknownPatience replaces it for an unknown name. A name may vanish with its machine, and
-	// gossip takes a while to notice that.
+	// unknownPatience replaces dnsPatience for a name that DNS does not have. A name may vanish with
+	// its machine, and gossip takes a while to notice that the machine is gone.
 	unknownPatience = 10 * time.Second
 )
 
@@ -36,7 +39,7 @@ const (
 // use.
 type DNSHealth struct{ problem atomic.Pointer[string] }
 
-// Problems returns a sentence while lookups fail.
+// Problems describes the failure while lookups fail. Otherwise it returns nil.
 func (h *DNSHealth) Problems() []string {
 	if problem := h.problem.Load(); problem != nil {
 		return []string{*problem}
@@ -65,8 +68,8 @@ func (k Keeper) namedPeers() []*peers.Peer {
 	})
 }
 
-// awaitLookup looks up the host of a peer until that succeeds, the list has it no more, or ctx ends.
-// Meanwhile it reports the failure.
+// awaitLookup looks up the host of a peer until the lookup succeeds, the host is no longer listed, or
+// ctx ends. Meanwhile it reports the failure.
 func (k Keeper) awaitLookup(ctx context.Context, p *peers.Peer) {
 	listed := func(other *peers.Peer) bool { return other.Host() == p.Host() }
 	for began := time.Now(); slices.ContainsFunc(k.namedPeers(), listed); {
@@ -96,8 +99,8 @@ func (k Keeper) awaitLookup(ctx context.Context, p *peers.Peer) {
 	}
 }
 
-// describeLookup returns the problem that the result of a lookup shows, "" if none, and how long it
-// must last to be reported. A peer that does not run needs no name.
+// describeLookup returns the problem that the result of a lookup shows, "" if none, and how long the
+// problem must last to be reported. An unknown name is no problem if the peer is not alive.
 func describeLookup(p *peers.Peer, err error, alive bool) (problem string, patience time.Duration) {
 	const effect = "; only peers whose address is known can be reached: "
 

@@ -1,6 +1,6 @@
-// Package address keeps a running node reachable (S23). It advertises the address at which the node
-// is called, visits peers whose entries have changed, saves the addresses that have worked, and
-// reports when DNS fails.
+// Package address keeps a running node reachable (S23). It advertises the address at which other nodes
+// dial this node, visits (test-dials) peers whose entries have changed, saves the addresses that have
+// worked, and reports when DNS fails.
 package address
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-// Keeper does that work for a node that has started. All fields are required.
+// Keeper keeps a started node reachable. All fields are required.
 type Keeper struct {
 	Endpoint *endpoint.Endpoint
 	Link     *link.Link
@@ -25,13 +25,14 @@ type Keeper struct {
 	Log      *slog.Logger
 
 	Network link.Network
-	// Addresses is the file as the node has found it at its start.
+	// Addresses is the file of saved addresses, as the node read it at startup.
 	Addresses File
 	// KeepFormerPorts keeps the node's former ports open, because members would take a refusal there for a crash.
 	KeepFormerPorts bool
 	// DNS receives the results of lookups.
 	DNS *DNSHealth
-	// PeersChanged has the capacity 1. It gets a value when the list changes, or what gossip says about a peer.
+	// PeersChanged has capacity 1. It is signalled when the list changes, or gossip has news about a
+	// peer.
 	PeersChanged chan struct{}
 
 	addressChanged chan struct{} // capacity 1: this node advertises another address, or members have confirmed one

@@ -15,16 +15,17 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// A node learns from its callers whether its entry works (S23). Connections last, so it might wait for
-// a call for ever. Therefore a few members visit each node whose entry may not be where it runs.
+// A node learns from incoming connections whether its entry works (S23). Connections are long-lived, so
+// a new one might never arrive. Therefore a few members dial each node whose entry may differ from the
+// address where it runs. Such a dial is called a visit.
 
 const (
 	// maxVisitors is the usual maximum of voters.
 	maxVisitors = 5
-	// visitFeature is the first feature level whose nodes make and understand visits.
+	// visitFeature is the first feature level that supports visits.
 	visitFeature = 7
 	// visitTimeout limits a visit. The pause between two rounds of visits doubles. A round and a pause
-	// together are shorter than the time for which a node counts a call.
+	// together are shorter than the time for which the visited node counts a call as evidence.
 	visitTimeout  = 3 * time.Second
 	minVisitPause = time.Second
 	maxVisitPause = 8 * time.Second
@@ -67,12 +68,12 @@ func visitorsOf(live []livePeer, name string) (visitors []string) {
 	return visitors
 }
 
-// visit has the arguments of link.Link.Visit, and the run of the node that gets it.
+// visit holds the arguments of link.Link.Visit, and the incarnation of the visited node.
 type visit struct {
 	name, addr  string
 	messagePort uint16
 	incarnation membership.Incarnation
-	once        bool // one success is enough; the others repeat until the node has moved
+	once        bool // one success is enough; otherwise the visit repeats until the node has moved
 }
 
 // visits returns the visits that a peer needs.
@@ -100,7 +101,8 @@ func (p livePeer) visits() (all []visit) {
 	return all
 }
 
-// visitPeers makes this node's visits, until ctx ends. It looks for new ones after a value on changed.
+// visitPeers makes this node's visits, until ctx ends. It checks which visits are needed whenever
+// changed is signalled.
 func (k Keeper) visitPeers(ctx context.Context, changed <-chan struct{}) {
 	var done map[visit]bool
 	var due <-chan time.Time
@@ -120,8 +122,8 @@ func (k Keeper) visitPeers(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// visitAll makes one round of visits, except those that are done. It returns the visits that are done
-// now, and whether there are others.
+// visitAll makes one round of visits, and skips those marked as done in before. It returns which visits
+// are done now, and whether any remain.
 func (k Keeper) visitAll(ctx context.Context, before map[visit]bool) (done map[visit]bool, again bool) {
 	var all []visit
 	live := k.livePeers(k.List.Get())

@@ -22,14 +22,14 @@ const (
 	probeLimit = 6 * time.Second
 	// readyLimit is how long a checkup waits for a read, the disk, and the conditions of the program.
 	readyLimit = 3 * time.Second
-	// settleLimit is how long a problem with other nodes must last to be in a checkup.
+	// settleLimit is how long a problem with other nodes must last to appear in a checkup.
 	settleLimit = 500 * time.Millisecond
 	// checkHops is how often a check of files or conditions may wait for a processor.
 	checkHops = late.RoundTrip
 )
 
-// Checkup examines the node, and tries the ports of its peers. It blocks until that is done, for
-// probeLimit at most on a punctual node, or until ctx ends.
+// Checkup examines the node, and tries the ports of its peers. It blocks until that is done or ctx
+// ends, for at most probeLimit plus an allowance for the node's scheduling delay.
 func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 	ctx, cancel := context.WithTimeout(ctx, m.allowOwnDelay(probeLimit))
 	defer cancel()
@@ -47,7 +47,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 	if raft.State == "leader" {
 		_ = m.Raft.View(func(machine *state.Machine) { found.Counts = countsOf(machine) }) // a leader has a state
 	}
-	_ = m.Raft.View(func(machine *state.Machine) { found.Journals = journal.Reports(machine) }) // or other facts say why
+	_ = m.Raft.View(func(machine *state.Machine) { found.Journals = journal.Reports(machine) }) // without a state, other facts say why
 	f := m.settledFacts(ctx)
 	probes.Wait()
 
@@ -65,8 +65,8 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 }
 
 // settledFacts gives problems with other nodes a moment to pass: right after a start or an election,
-// connections are still being opened. Among late voters, it also waits until an election is over, and
-// the voters have heard of each other again.
+// connections are still being opened. If the voters have scheduling delays, it also waits until an
+// election is over, and the voters have heard from each other again.
 func (m *Monitor) settledFacts(ctx context.Context) *health.Node {
 	for began := time.Now(); ; {
 		f := m.facts()
@@ -107,8 +107,8 @@ func (m *Monitor) majorityRuns(raft *kithtype.ConsensusStatus) bool {
 	return 2*running > len(voters)
 }
 
-// restoredRevision is a revision that no cluster reaches by counting. A restored cluster begins above
-// it, with the time in microseconds.
+// restoredRevision is a revision that no cluster reaches through normal writes. A restored cluster
+// starts above it, because its first revision is the time in microseconds.
 const restoredRevision = 1 << 49
 
 // fileCheckup is the part of a checkup that needs the disk.
@@ -118,9 +118,9 @@ type fileCheckup struct {
 	diskFree      int64 // -1 if it is unknown
 }
 
-// probeFiles examines the node's files. It gives up after seconds, as on a disk that hangs.
+// probeFiles examines the node's files. It gives up after a few seconds, because the disk may hang.
 func (m *Monitor) probeFiles(ctx context.Context, found *health.Probes) (diskFree int64) {
-	// A caller that is in a hurry proves nothing about the disk.
+	// Ignore the caller's deadline: a short one would make a healthy disk look stuck.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), m.allowOwnDelay(readyLimit))
 	defer cancel()
 
@@ -148,7 +148,8 @@ func (m *Monitor) probeFiles(ctx context.Context, found *health.Probes) (diskFre
 	return files.diskFree
 }
 
-// allowOwnDelay returns a time limit for a check on this node, whose goroutines may run late.
+// allowOwnDelay extends the time limit of a local check by an allowance for this node's scheduling
+// delay.
 func (m *Monitor) allowOwnDelay(limit time.Duration) time.Duration {
 	return limit + checkHops*m.Late.Delay()
 }

@@ -10,8 +10,8 @@ import (
 // errNoAnswer is the result of a check that has not returned in time.
 var errNoAnswer = errors.New("its check has not returned")
 
-// Guard calls a check that may hang or panic: code of the program, or a system call on a disk that
-// does not answer. The zero value is ready. It is safe for concurrent use.
+// Guard protects its caller from a check that may hang or panic, such as user code or a system call on
+// a disk that does not answer. The zero value is ready. It is safe for concurrent use.
 type Guard[T any] struct {
 	mu      sync.Mutex      // guards running
 	running *guardedCall[T] // nil between calls

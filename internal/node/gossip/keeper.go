@@ -27,7 +27,7 @@ type Keeper struct {
 
 	// Changed gets each new view. It must not block.
 	Changed func(membership.View)
-	// PeersChanged has the capacity 1. It gets a value when gossip has news about a listed peer.
+	// PeersChanged has capacity 1. It is signalled when gossip has news about a listed peer.
 	PeersChanged chan struct{}
 	// Strangers receives the nodes with which gossip must exchange all members; see Transport.
 	Strangers chan<- membership.Greeting

@@ -21,8 +21,9 @@ const (
 	namesShown = 3
 )
 
-// ObserverReport sums up the observers that come and go, so that a deployment of a hundred replicas
-// is one event of the timeline and one line of the log. It is safe for concurrent use.
+// ObserverReport keeps observers that come and go from flooding the log. It sums up their changes, so
+// that a deployment of a hundred replicas is one timeline event and one log line. It is safe for
+// concurrent use.
 type ObserverReport struct {
 	changed chan struct{} // capacity 1
 

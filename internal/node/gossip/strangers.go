@@ -13,22 +13,24 @@ import (
 )
 
 const (
-	// meetAfter is how long gossip has for announcing an observer. Observers pass news on to three
+	// meetAfter is how long to wait for gossip to announce an observer. Observers pass news on to three
 	// others twice a second, so a single announcement reaches a thousand of them in about 3 s.
 	meetAfter = 4 * time.Second
-	// meetUntil is when a stranger is left to the regular exchanges of gossip. It ends the dials of a
-	// node that is cut off, or whose log has many observers that are dead.
+	// meetUntil is how long a stranger may be dialled. After that, only the regular exchanges of gossip
+	// can find it. This limits the dials of a node that is cut off, or whose log has many dead
+	// observers.
 	meetUntil = 20 * time.Second
-	// meetEvery is the average time between two dials of a node.
+	// meetEvery is the average time between two dials by this node.
 	meetEvery = time.Second
 )
 
-// meetStrangers completes the members of gossip when more observers start than its packets can
-// announce, which is about 50 a second. A stranger is an observer that the replicated state has and
-// gossip has not seen. This node exchanges all members with one stranger at a time.
+// meetStrangers completes gossip's member list when observers start faster than gossip packets can
+// announce them, which is about 50 a second. A stranger is an observer that is in the replicated state,
+// but that gossip has not seen. This node exchanges its whole member list with one stranger at a time.
 //
-// A stranger has got its members more recently than this node, so a few exchanges bring all the
-// others. If all nodes do this at once, the load falls on the new observers and not on the voters.
+// A stranger has received its member list more recently than this node, so a few exchanges bring in all
+// other strangers. If all nodes do this at once, the load falls on the new observers and not on the
+// voters.
 func (k Keeper) meetStrangers(ctx context.Context) {
 	changed, cancel := k.Raft.WatchObservers()
 	defer cancel()
@@ -40,7 +42,7 @@ func (k Keeper) meetStrangers(ctx context.Context) {
 	for {
 		s.update(time.Now(), k.Raft.Observers(), k.isKnown)
 		if o, ok := s.take(time.Now()); ok {
-			dials.Go(func() { k.meet(ctx, o) }) // a dead one must not delay the next
+			dials.Go(func() { k.meet(ctx, o) }) // a dead observer must not delay the next dial
 		}
 
 		if len(s.waiting) == 0 {
@@ -55,14 +57,14 @@ func (k Keeper) meetStrangers(ctx context.Context) {
 	}
 }
 
-// isKnown reports whether gossip has this start of an observer, or a later one.
+// isKnown reports whether gossip knows this incarnation of an observer, or a later one.
 func (k Keeper) isKnown(o raftnode.Observer) bool {
 	m, known := k.Gossip.Member(o.Name)
 	return known && uint64(m.Incarnation) >= o.Incarnation
 }
 
-// meet has gossip exchange all members with an observer, if that still runs at its address. The probe
-// names no node, so that it recruits none that has got the address since.
+// meet makes gossip exchange member lists with an observer, if the observer still runs at its address.
+// The probe names no node, so that it cannot recruit an empty node that has taken over the address.
 func (k Keeper) meet(ctx context.Context, o raftnode.Observer) {
 	_, id, err := k.Link.Dial(ctx, link.Call{Addr: o.Addr.String(), Purpose: link.Probe})
 	if err != nil || id.Name != o.Name || id.Incarnation != o.Incarnation {
@@ -71,18 +73,18 @@ func (k Keeper) meet(ctx context.Context, o raftnode.Observer) {
 
 	select {
 	case k.Strangers <- membership.Greeting{Name: o.Name, Incarnation: membership.Incarnation(o.Incarnation), Addr: o.Addr}:
-	default: // gossip is busy with earlier ones, which bring this one too
+	default: // gossip is busy with earlier strangers, whose member lists include this one
 	}
 }
 
-// strangers chooses the observers to meet. It returns each at most once, and none that gossip has
-// known before: that one has failed or left. The zero value is empty.
+// strangers chooses the observers to meet. It returns each at most once. It never returns an observer
+// that gossip has known before, because that observer has failed or left. The zero value is empty.
 type strangers struct {
 	registered map[raftnode.Observer]bool      // at the last update
-	waiting    map[raftnode.Observer]time.Time // since then
+	waiting    map[raftnode.Observer]time.Time // when each stranger was first seen
 }
 
-// update takes the observers of the replicated state.
+// update records which of the registered observers are strangers.
 func (s *strangers) update(now time.Time, observers []raftnode.Observer, isKnown func(raftnode.Observer) bool) {
 	next := strangers{make(map[raftnode.Observer]bool, len(observers)), make(map[raftnode.Observer]time.Time)}
 	for _, o := range observers {
@@ -99,8 +101,8 @@ func (s *strangers) update(now time.Time, observers []raftnode.Observer, isKnown
 	*s = next
 }
 
-// take removes and returns a stranger for which gossip has had enough time. It chooses at random among
-// the latest ones, which know the most members and are the least likely to be dead.
+// take removes and returns a stranger that has waited for at least meetAfter. It chooses at random
+// among the newest ones, which know the most members and are the least likely to be dead.
 func (s *strangers) take(now time.Time) (raftnode.Observer, bool) {
 	var latest []raftnode.Observer
 	var at time.Time

@@ -16,7 +16,7 @@ import (
 type Transport struct {
 	*link.Link
 	Fence *Fence
-	// Name is this node's.
+	// Name is this node's name.
 	Name string
 	// Met is called with the identity of each node that was dialled.
 	Met func(link.Identity)
@@ -41,7 +41,7 @@ func (t Transport) Dial(ctx context.Context, name, addr string) (net.Conn, error
 
 // Probe returns which node listens at an address.
 func (t Transport) Probe(ctx context.Context, name, addr string) (membership.Greeting, error) {
-	// Only the search for a missing peer follows it. Other probes ask about the address itself.
+	// Set Follow only when searching for a missing peer. Other probes ask about the address itself.
 	m, _ := t.Fence.gossip.Member(name)
 	missing := name != t.Name && m.Status != membership.StatusAlive && m.Status != membership.StatusLeaving
 
@@ -49,13 +49,14 @@ func (t Transport) Probe(ctx context.Context, name, addr string) (membership.Gre
 	return greeting(id), err
 }
 
-// dial is Link.Dial behind the fence. Only nodes of this node's cluster can contest its name.
+// dial is Link.Dial plus the checks of the Fence. Only nodes of this node's cluster can contest its
+// name.
 func (t Transport) dial(ctx context.Context, call link.Call) (net.Conn, link.Identity, error) {
 	conn, other, err := t.Link.Dial(ctx, call)
 	own, refuser := t.Fence.clusterID(), link.RefuserOf(err)
 
 	if refusal, ok := errors.AsType[*link.Refusal](err); ok && refuser.ClusterID != own {
-		if refuser.Name == call.Name { // otherwise it says nothing about the peer of its name
+		if refuser.Name == call.Name { // an unexpected refuser says nothing about the listed peer with the same name
 			t.Met(refuser)
 		}
 		if refusal.Code == link.CodeNameTaken && !contests(refuser, own, call.Name == t.Name) {
@@ -80,20 +81,20 @@ func (t Transport) dial(ctx context.Context, call link.Call) (net.Conn, link.Ide
 	return nil, link.Identity{}, &link.PeerError{Name: call.Name, Addr: call.Addr, Err: err}
 }
 
-// contests reports whether a node that does not have this node's cluster ID, own, may refuse this
-// node's name. rival means that it has that name itself.
+// contests reports whether other, whose cluster ID differs from this node's (own), may refuse this
+// node's name. rival means that other has the same name as this node.
 func contests(other link.Identity, own string, rival bool) bool {
 	if rival {
 		return other.ClusterID == "" // it is returning as a new member, or its fence would have refused
 	}
-	return own == "" // this node's list has led there
+	return own == "" // this node has no cluster yet, and its list points to other
 }
 
 func greeting(id link.Identity) membership.Greeting {
 	return membership.Greeting{Name: id.Name, Incarnation: membership.Incarnation(id.Incarnation), Addr: id.Addr}
 }
 
-// translateError gives refusals about names the types of package membership.
+// translateError converts refusals about names to the errors of package membership.
 func translateError(err error) error {
 	r, ok := errors.AsType[*link.Refusal](err)
 	if !ok {
@@ -110,10 +111,12 @@ func translateError(err error) error {
 	return err
 }
 
-// Admit returns why a connecting node is refused, nil if it is not: gossip decides who has a name.
+// Admit returns why a connecting node is refused, or nil to admit it. Gossip decides which node holds a
+// name.
 //
 // A copy of a state directory has the Raft ID of its original, so a member is refused while the holder
-// of its name answers at another address (S3). Peers of a bootstrap are known by their directories.
+// of its name answers at another address (S3). During a bootstrap, peers are identified by their state
+// directories instead.
 func (f *Fence) Admit(ctx context.Context, h link.Hello) *link.Refusal {
 	if h.Purpose != link.Gossip && h.Purpose != link.Probe && h.Purpose != link.Join {
 		if h.Purpose == link.Bootstrap || h.Purpose == link.Observe || h.ClusterID != f.clusterID() {

@@ -25,9 +25,10 @@ const (
 	greetAtOnce = 16
 )
 
-// greetObservers probes the observers of the replicated state that gossip does not know, once each,
-// while this node is new. If all voters have restarted at once, that is how observers learn of it,
-// and of new addresses while DNS is stale or down. The probe names no node, so that it recruits none.
+// greetObservers runs for a short time after this node starts. It probes, once each, the registered
+// observers that gossip does not know. If all voters have restarted at once, that is how observers
+// learn of the restart, and of new addresses while DNS is stale or down. The probe names no node, so
+// that it cannot recruit an empty node.
 func (k Keeper) greetObservers(ctx context.Context) {
 	if self, _ := k.Gossip.Member(k.Self); self.Observer {
 		return
@@ -54,12 +55,12 @@ func (k Keeper) greetObservers(ctx context.Context) {
 	}
 }
 
-// verifyObservers has gossip dial the observers that it lists and the replicated state does not.
-// Otherwise many that die at once stay in Members for minutes, and use up the probes that would
-// find a dead voter.
+// verifyObservers makes gossip dial the observers that gossip lists but the replicated state does not.
+// Otherwise, if many observers die at once, they stay in Members for minutes, and use up the probes
+// that would find a dead voter.
 //
-// It acts on those that are unregistered in two rounds in a row, which excludes observers that are
-// starting or leaving.
+// An observer must be unregistered in two rounds in a row, which excludes observers that are starting
+// or leaving.
 func (k Keeper) verifyObservers(ctx context.Context) {
 	var before map[membership.Incarnation]bool
 	for wakeup.Sleep(ctx, verifyEvery) {
@@ -79,9 +80,9 @@ func (k Keeper) verifyObservers(ctx context.Context) {
 	}
 }
 
-// verifyMembers verifies those of the members that are still unregistered in the current state. A
-// node that is behind or cut off verifies none: it would report observers as dead that the others
-// reach.
+// verifyMembers verifies the given members if they are still unregistered in the current state. A node
+// that is behind or cut off verifies none: it would report observers as dead although other nodes reach
+// them.
 func (k Keeper) verifyMembers(ctx context.Context, members []membership.Member) {
 	reading, cancel := late.From(ctx).WithTimeout(ctx, verifyEvery, late.Commit)
 	defer cancel()
@@ -104,7 +105,7 @@ func (k Keeper) verifyMembers(ctx context.Context, members []membership.Member) 
 	}
 }
 
-// unregisteredObservers returns the other observers of gossip that the cluster does not have.
+// unregisteredObservers returns the other observers that gossip knows and the replicated state lacks.
 func (k Keeper) unregisteredObservers() []membership.Member {
 	known := k.registeredNames()
 	return slices.DeleteFunc(k.Gossip.Members(), func(m membership.Member) bool {

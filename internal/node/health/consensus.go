@@ -118,8 +118,8 @@ func (n *Node) mayBeStarting(name string) bool {
 		!slices.Contains(n.List.Gone, name) && !slices.ContainsFunc(n.Missing, hasEnded)
 }
 
-// leadership adds that there is no leader, or that the next failure stops writes. A stalled node
-// adds nothing: what it knows is old.
+// leadership adds a finding if there is no leader, or if the next failure stops writes. A stalled node
+// adds nothing, because its information is out of date.
 func (d *diagnosis) leadership(n *Node) {
 	s := n.Consensus
 	if s.State == "stalled" || !slices.Contains(takingPart, s.State) {

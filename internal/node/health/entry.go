@@ -16,8 +16,8 @@ const changedAdvice = "first check the entries that have changed in the peers li
 
 // OwnEntry is what members have found out about the address in the node's entry.
 type OwnEntry struct {
-	Untried bool // it is new, and they are about to try it
-	// Host is the entry's host if they do not reach the node there, or if Advertise is set.
+	Untried bool // the address is new, and members are about to try it
+	// Host is the entry's host if members do not reach the node there, or if Advertise is set.
 	Host string
 	// ControlPort and MessagePort are set with Host if the node advertises other ports.
 	ControlPort, MessagePort uint16
@@ -34,7 +34,7 @@ func (n *Node) isUnreachable() bool {
 	return err == nil && ip == n.Status.ControlAddr.Addr() && n.List.Entry.ControlPort == 0 && n.List.Entry.Advertise == ""
 }
 
-// wrongEntry adds that the node does not work at its address in the list.
+// wrongEntry adds the finding that the node does not work at its address in the list.
 func (d *diagnosis) wrongEntry(n *Node) {
 	const stays = "members cannot reach %s at %s, its address in the peers list, so it stays at %s"
 	const remedy = ": correct that entry; if the address is right, %s"
@@ -62,7 +62,7 @@ func (d *diagnosis) wrongEntry(n *Node) {
 	d.add(addressWrong, s.Name, stays, s.Name, entry.Host, s.ControlAddr.Addr()).remedy(remedy, ifRight)
 }
 
-// changedEntries adds that changed entries explain the lack of a majority.
+// changedEntries adds a finding if changed entries explain the lack of a majority.
 func (d *diagnosis) changedEntries(n *Node) {
 	if names := n.changedVoters(); len(names) > 0 && LacksQuorum(n.Consensus) {
 		d.add(entryChanged, only(names), "the entries of these voters have changed, and they do not answer there: %s", phrase.List(names)).

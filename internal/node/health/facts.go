@@ -11,7 +11,7 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
-// Facts are what was observed from one point of view. Set one field.
+// Facts holds the observations from one point of view. Set exactly one field.
 type Facts struct {
 	Node    *Node
 	Cluster *Cluster
@@ -28,7 +28,7 @@ type Node struct {
 	List         PeersList
 	Missing      []MissingPeer // sorted by PID
 	Live         []LivePeer
-	StuckTo      string // the leader that large packets have not reached since writes were stuck
+	StuckTo      string // the leader, if writes got stuck and large packets have not reached it since
 	JustStarted  bool   // the cluster has only just elected its first leader since this node started
 	MakesBackups bool
 	Stragglers   []straggler.Work
@@ -39,7 +39,8 @@ type Node struct {
 	LastingDelay      time.Duration // the scheduling delay, if the node has been late for seconds
 	LongestSessionTTL time.Duration // the node's setting
 
-	// Sentences of the log queue, of the lookups in DNS, and of Config.Problems and Node.AddProblems.
+	// Problem texts from the log queue, from DNS lookups, and from Config.Problems and
+	// Node.AddProblems.
 	Log, DNS, Problems []string
 
 	SilentHolders []SilentHolder
@@ -54,25 +55,25 @@ type Node struct {
 	Probes Probes
 }
 
-// Probes are the facts of a node that take time, so that only a checkup has them.
+// Probes are the facts about a node that take time to collect, so only a checkup has them.
 type Probes struct {
 	ReadWait   time.Duration // how long a read has waited in vain
 	FilesError string        // why the files could not be examined
-	Counts     Counts        // only the leader states them
+	Counts     Counts        // set only on the leader
 	Journals   []journal.Report
 	LeftBehind LeftBehind
 
-	// Sentences about the cluster key and its file, and those of Node.AddWarnings.
+	// Key has warnings about the cluster key and its file. Warnings come from Node.AddWarnings.
 	Key, Warnings []string
 }
 
-// Cluster is what one node has collected from all.
+// Cluster is what one node has collected from all nodes.
 type Cluster struct {
-	Reports  []Report // of the nodes that have answered; at least one, and each with Consensus
+	Reports  []Report // from the nodes that have answered; at least one, and each with Consensus
 	Silent   []string // the listed peers that have not answered
 	Coverage Coverage
 
-	// Shards and Services are from the state of the node Collector.
+	// Shards and Services come from the state of the node that Collector names.
 	Collector string
 	Shards    []shard.Status
 	Services  []service.View
@@ -81,7 +82,8 @@ type Cluster struct {
 // Report is the checkup of a node, as another node has received it.
 type Report struct {
 	kithtype.Checkup
-	// Ahead is how far its clock is ahead of this machine's, less the time that the reply took.
+	// Ahead is how far the reporting node's clock is ahead of this machine's, minus the time that the
+	// reply took.
 	Ahead time.Duration
 }
 

@@ -1,4 +1,4 @@
-// Package messaging starts the messenger of a node, and keeps it informed where the peers are.
+// Package messaging starts the messenger of a node, and keeps its addresses of the peers up to date.
 package messaging
 
 import (
@@ -46,7 +46,7 @@ type Port struct {
 	SameUser bool
 }
 
-// WithMeter returns a cluster behind which the messenger and kith's engines find m.
+// WithMeter wraps c, so that the messenger and kith's engines can get m from it.
 func WithMeter(c transport.Cluster, m *late.Meter) transport.Cluster { return meteredCluster{c, m} }
 
 type meteredCluster struct {
@@ -54,7 +54,7 @@ type meteredCluster struct {
 	meter *late.Meter
 }
 
-// Meter is for [late.Behind].
+// Meter returns the meter. [late.Behind] looks for this method.
 func (c meteredCluster) Meter() *late.Meter { return c.meter }
 
 // Start opens the message port, unless port.Off is set.
@@ -62,7 +62,8 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 	m := &Messenger{endpoint: e.MessageEndpoint()}
 	cfg.Name, cfg.Incarnation = e.Self.Name, uint64(e.ID)
 	if port.Off {
-		// An engine would refuse such a key. Without one, keys and locks work: Raft uses TLS.
+		// An engine would refuse such a key. Without an engine, the key-value store and locks still
+		// work, because Raft uses TLS.
 		if err := fips.CheckKey(e.Key); err != nil {
 			cfg.Log.Warn("gossip cannot reach other nodes", "error", err)
 		}
@@ -111,14 +112,14 @@ func (m *Messenger) disable(cfg transport.Config, reason error) (*Messenger, err
 	return m, err
 }
 
-// Port returns the port where messages arrive, 0 if they do not.
+// Port returns the port where messages arrive, or 0 if this node carries no messages.
 func (m *Messenger) Port() uint16 {
 	port, _ := strconv.ParseUint(m.endpoint[strings.LastIndexByte(m.endpoint, ':')+1:], 10, 16)
 	return uint16(port)
 }
 
-// SetPeers makes the peers of the list and the running observers among members the peers for
-// messages. It does not block, and must not be called concurrently.
+// SetPeers updates the routes for messages from the list and from the running observers among members.
+// It does not block, and must not be called concurrently.
 func (m *Messenger) SetPeers(list *peers.Peers, members []membership.Member) {
 	if next := routes(list, members); !slices.Equal(next, m.routes) {
 		m.routes = next

@@ -23,8 +23,9 @@ const (
 	maxCallers = 16
 )
 
-// listens reports whether the node waits for members before it forms a cluster. Clusters in memory
-// do not, nor do those of several nodes on loopback, which are made for trials and tests.
+// listens reports whether the node waits for members to dial it before it forms a cluster. An in-memory
+// cluster does not wait. Neither does a cluster of several nodes on loopback, which is meant for trials
+// and tests.
 func (c Config) listens() bool {
 	all := c.Peers().Peers
 	trial := len(all) > 1 && !slices.ContainsFunc(all, func(p *peers.Peer) bool { return !p.IsLoopback() })
@@ -76,8 +77,8 @@ func (n *Node) recordHistory() {
 	}
 }
 
-// contacts implements bootstrap.Config.Contacts. The members are those at the addresses to join, and
-// the nodes of gossip and of the last agreed list.
+// contacts implements bootstrap.Config.Contacts. It returns as members the nodes of a cluster that
+// answer at the addresses to join, the nodes that gossip knows, and the nodes in the last agreed list.
 func (n *Node) contacts(ctx context.Context) (members []bootstrap.Contact, empty []bootstrap.Entry) {
 	if n.cfg.Joined == "" || n.served { // else a member has just sent the list
 		for _, id := range n.probe(ctx, n.cfg.JoinAddrs) {
@@ -95,8 +96,8 @@ func (n *Node) contacts(ctx context.Context) (members []bootstrap.Contact, empty
 	return members, empty
 }
 
-// Heard takes each hello that is meant for this node, also if it is refused afterwards. It does not
-// block.
+// Heard processes each hello that is meant for this node, even if the hello is refused afterwards. It
+// does not block.
 func (n *Node) Heard(hello link.Hello) {
 	dial, ok := eventOf(hello)
 	own := n.bootstrap.Identity()
@@ -112,8 +113,8 @@ func (n *Node) Heard(hello link.Hello) {
 	}
 }
 
-// eventOf returns the event that a hello is, and false if it says nothing about a cluster that
-// expects this node.
+// eventOf converts a hello to a bootstrap event. It returns false if the hello says nothing about a
+// cluster that expects this node.
 func eventOf(hello link.Hello) (bootstrap.Event, bool) {
 	event := bootstrap.Event{
 		Kind:      bootstrap.MemberProbed,
@@ -126,7 +127,7 @@ func eventOf(hello link.Hello) (bootstrap.Event, bool) {
 		return event, false
 	case hello.RaftID == 0:
 		event.Kind = bootstrap.ObserverDialed
-	case hello.To == "" || hello.Purpose == link.Bootstrap: // the latter asks, and asking back would never end
+	case hello.To == "" || hello.Purpose == link.Bootstrap: // answering a bootstrap poll with a poll would never end
 		return event, false
 	case hello.Purpose == link.Raft:
 		event.Kind = bootstrap.MemberDialed
@@ -134,7 +135,7 @@ func eventOf(hello link.Hello) (bootstrap.Event, bool) {
 	return event, true
 }
 
-// greeted takes the handshake of a node that has run before and is about to start (S1).
+// greeted records the handshake of a node that has run before and is about to start (S1).
 func (n *Node) greeted(hello link.Hello) {
 	n.bootstrap.Hear(bootstrap.Event{
 		Kind:    bootstrap.Greeted,
@@ -156,8 +157,9 @@ func (n *Node) addCaller(name, addr string) {
 	n.callers[name] = addr
 }
 
-// locate returns a control address of the node with this name. A node that has the state relies on
-// the current peers list. Others take any address that they know, and callers retry.
+// locate returns a control address of the node with this name. If this node has the replicated state,
+// it relies on the current peers list. Otherwise it picks any address that it knows, and the caller
+// retries.
 func (n *Node) locate(name string) (string, error) {
 	listed, err := n.cfg.Locate(name)
 	if replica := n.current(); err == nil && replica != nil && replica.HasState() {

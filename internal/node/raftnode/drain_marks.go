@@ -15,7 +15,7 @@ const (
 	// markLife is how long a drain mark outlasts its node. The cluster cannot tell an observer that
 	// restarts from one that is gone.
 	markLife = 45 * time.Minute
-	// markRound is the time between two looks at the marks.
+	// markRound is the time between two checks of the marks.
 	markRound = 15 * time.Second
 )
 
@@ -25,9 +25,9 @@ type drainMark struct {
 	revision kv.Revision
 }
 
-// ExpireDrainMarks deletes the marks of nodes that have been gone for markLife. Every node counts,
-// so that a change of leader costs no time. Time without a leader does not count, because no node
-// can return then. It blocks until ctx ends.
+// ExpireDrainMarks deletes the marks of nodes that have been gone for markLife. Every node measures
+// that time, so that a change of leader does not restart it. Time without a leader does not count,
+// because no node can return then. It blocks until ctx ends.
 func (n *Node) ExpireDrainMarks(ctx context.Context) {
 	var gone map[drainMark]time.Duration
 	for wakeup.Sleep(ctx, markRound) {
@@ -47,7 +47,7 @@ func (n *Node) ExpireDrainMarks(ctx context.Context) {
 	}
 }
 
-// orphanedMarks returns the marks whose nodes the local state does not have.
+// orphanedMarks returns the marks of nodes that are not in the local state.
 func (n *Node) orphanedMarks() (marks []drainMark) {
 	_ = n.View(func(m *state.Machine) { // without a state there are none
 		for item := range m.Range(state.DrainedPrefix, "") {

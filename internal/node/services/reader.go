@@ -1,5 +1,5 @@
-// Package services is the side of package service that needs a node: it reads the instances from
-// the replicated state, and owns the node's registrations.
+// Package services implements the parts of package service that need a node: it reads the instances
+// from the replicated state, and owns the node's registrations.
 package services
 
 import (
@@ -61,17 +61,17 @@ func (r Reader) List(ctx context.Context, stale bool) ([]service.View, error) {
 	return views, nil
 }
 
-// viewPause returns the time after a view of n instances in which a watch collects changes for the
-// next view. A view costs time in proportion to n, so a burst of changes takes the same share of a
+// viewPause returns how long a watch collects changes after it has built a view of n instances.
+// Building a view takes time proportional to n, so a burst of changes uses the same share of a
 // processor in a service of any size.
 func viewPause(n int) time.Duration {
 	const small, perInstance, longest = 16, 250 * time.Microsecond, 250 * time.Millisecond
 	return min(time.Duration(max(0, n-small))*perInstance, longest)
 }
 
-// Watch returns a service as Get does, and again after each change, and after each value of
-// staleness, which may be nil. That value becomes View.Stale. An error is the last element; it is
-// the cause of ctx if that ends.
+// Watch yields a service as Get returns it. It yields again after each change, and after each value
+// received from staleness, which may be nil. That value becomes View.Stale. An error ends the sequence;
+// if ctx ends, the error is the cause of ctx.
 func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) iter.Seq2[service.View, error] {
 	return func(yield func(service.View, error) bool) {
 		changed, cancel := replica.SubscribeName(r.Replica, registration.Prefix+name)
@@ -125,7 +125,8 @@ func newSnapshot(m *state.Machine, name string, q state.Queue) snapshot {
 	return g
 }
 
-// records are decoded members by their data. With them, a watch decodes only what has changed.
+// records caches decoded members, keyed by their encoded data, so that a watch decodes only what has
+// changed.
 type records map[string]registration.Record
 
 func (r records) decode(data []byte) (registration.Record, error) {
@@ -135,9 +136,9 @@ func (r records) decode(data []byte) (registration.Record, error) {
 	return registration.Decode(data)
 }
 
-// view decodes the members. An address can have several, for example until the session of a former
-// process has expired. Then the latest one that serves counts, or else the latest. view replaces
-// known by the records of g.
+// view decodes the members. Several members can have the same address, for example until the session of
+// a former process has expired. Then view uses the latest member that is not withdrawn, or else the
+// latest member. view replaces known with the records of g.
 func (g snapshot) view(stale bool, known *records) service.View {
 	view := service.View{
 		Name:      g.name,

@@ -19,7 +19,7 @@ type Report struct {
 	// Self is the node's entry for the peers list. The PID may be 0, and the host is missing before
 	// its first round.
 	Self *peers.Peer `json:"self"`
-	// Observer means that the node does not count.
+	// Observer means that the node does not count toward the expected number.
 	Observer bool `json:"observer,omitempty"`
 	Expect   int  `json:"expect,omitempty"`
 	// Found has the sorted names of the nodes that this node found in its last round, including its
@@ -40,7 +40,7 @@ func ReportOf(self *peers.Peer, list *peers.Peers) Report {
 	return r
 }
 
-// SetOf returns the set that a list stands for, nil for a nil list.
+// SetOf returns the sorted names in a list, nil for a nil list.
 func SetOf(list *peers.Peers) (names []string) {
 	for _, p := range list.Sorted() {
 		names = append(names, p.Name)
@@ -106,7 +106,7 @@ func (r reports) missing(set []string, n int) (waits []string) {
 	return waits
 }
 
-// objections returns why the node called self does not begin a set.
+// objections returns the reasons why the node called self may not be the first to record a set.
 func (r reports) objections(self string) (waits []string) {
 	names, expect := r.names(), r[self].Expect
 	if len(names) < expect {

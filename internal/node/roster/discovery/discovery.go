@@ -35,7 +35,7 @@ type Config struct {
 	// Report is the node's initial report, with the Set from an earlier run. If its entry has no
 	// host, Run determines the host.
 	Report Report
-	// Record stores a list durably. Later calls have the same names, and perhaps other addresses.
+	// Record stores a list durably. Later calls pass the same names, perhaps with other addresses.
 	Record func(*peers.Peers) error
 }
 
@@ -110,7 +110,8 @@ func (n *node) publish(seeds []seed) (found reports, waits []string) {
 	return found, waits
 }
 
-// advance records a set if that is due. It returns the list to start with, or what to wait for.
+// advance records a set if the reports allow it. It returns the list to start with, or what to wait
+// for.
 func (n *node) advance(found reports) (list *peers.Peers, waits []string, err error) {
 	set, waits := found.decide(n.self.Name)
 	if len(waits) > 0 {

@@ -22,10 +22,10 @@ import (
 // answerTimeout limits the wait for a report, after the handshake.
 const answerTimeout = 2 * time.Second
 
-// seed is what one address to join has yielded in a round.
+// seed is the result of querying one address to join in one round.
 type seed struct {
 	contact string
-	err     error    // of DNS
+	err     error    // the error of the DNS lookup
 	answers []answer // one for each record
 }
 
@@ -98,7 +98,8 @@ func (n *node) ask(ctx context.Context, addr string) answer {
 	conn, id, err := n.joiner.Dial(ctx, addr)
 	a := answer{remote: connlimit.Host(addr), node: id, err: err}
 	if err != nil {
-		// A member refuses this node's name until it has noticed the end of its last run.
+		// A member refuses this node's name until it has noticed that this node's previous run has
+		// ended.
 		if refuser := link.RefuserOf(err); n.Link.Cluster == "" || refuser.Cluster == n.Link.Cluster {
 			a.node = refuser
 		}
@@ -121,7 +122,7 @@ func (n *node) ask(ctx context.Context, addr string) answer {
 	return a
 }
 
-// failures describes the addresses of the seed that may hide a member.
+// failures describes the seed's addresses that gave no report, and at which a member may therefore run.
 func (s seed) failures() (waits []string) {
 	if s.err != nil {
 		return []string{fmt.Sprintf("%s: %v", s.contact, s.err)}
@@ -153,7 +154,8 @@ func (s seed) failures() (waits []string) {
 	return waits
 }
 
-// collect returns the reports of the nodes that count, and why there may be more such nodes.
+// collect returns the reports of the nodes that are not observers, and the reasons why there may be
+// more such nodes.
 func collect(seeds []seed, self link.Identity) (found reports, waits []string) {
 	found = make(reports)
 	runs := map[string]uint64{self.Name: self.Incarnation}
@@ -174,8 +176,8 @@ func collect(seeds []seed, self link.Identity) (found reports, waits []string) {
 	return found, waits
 }
 
-// ownName returns a host name among the seeds that leads to this node and is called after it, "" if
-// there is none. Any other name may stand for several nodes later.
+// ownName returns a host name among the seeds that leads only to this node and is named after it, "" if
+// there is none. Any other name may resolve to several nodes later.
 func ownName(seeds []seed, self link.Identity) string {
 	for _, s := range seeds {
 		host, _, _ := net.SplitHostPort(s.contact)

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// askTimeout is how long a count waits for the report of a node.
+	// askTimeout is how long a count of the nodes' lists waits for the report of one node.
 	askTimeout = 2 * time.Second
-	// downTimeout replaces it for a node that gossip does not see alive, so that a dead voter delays little.
+	// downTimeout replaces askTimeout for a node that gossip does not see alive, so that a dead voter
+	// causes little delay.
 	downTimeout = 500 * time.Millisecond
 )
 
@@ -43,7 +44,7 @@ func (c *counter) gather(ctx context.Context, s Replicated) facts {
 	}
 	p.askAll(ctx, asked)
 
-	// Until they are asked, the nodes that run are silent, and so object to all changes.
+	// Running nodes that have not been asked yet get an empty report, which objects to all changes.
 	for name := range p.listed {
 		if !f.runs(name) && c.cluster.Alive(name) {
 			p.reports[name] = Report{}
@@ -59,7 +60,8 @@ func (c *counter) gather(ctx context.Context, s Replicated) facts {
 		}
 		own := ByName(list)
 		for _, name := range differingPeers(list, s.Agreed) {
-			// An old address may be another cluster's by now, whose new nodes wait while a member dials them.
+			// Dial only nodes that are alive. An old address may belong to another cluster by now, and
+			// the new nodes of that cluster would keep waiting while a member dials them.
 			if c.differs = true; own[name] != nil && c.cluster.Alive(name) {
 				asked[name] = append(asked[name], own[name])
 			}
@@ -85,10 +87,11 @@ type poll struct {
 	question Question
 	listed   map[string]*peers.Peer
 	contacts map[string]string
-	reports  map[string]Report // of the nodes that run
+	reports  map[string]Report // only running nodes have a report
 }
 
-// askAll asks these nodes at the same time. Each comes with the entries that voters have for it.
+// askAll asks the nodes concurrently. The map gives, for each name, the entries that voters have for
+// that node.
 func (p poll) askAll(ctx context.Context, nodes map[string][]*peers.Peer) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -104,8 +107,9 @@ func (p poll) askAll(ctx context.Context, nodes map[string][]*peers.Peer) {
 	asking.Wait()
 }
 
-// ask returns the report of a node, and whether it runs. The listed address comes first, so that a copy
-// of a running node cannot speak for it. A claim counts only if the node has answered at its address.
+// ask returns the report of a node, and whether it runs. The answer from the listed address takes
+// precedence, so that a copy of a running node cannot answer in its place. A claim counts only if the
+// node has answered at the claimed address.
 func (p poll) ask(ctx context.Context, name string, places []*peers.Peer) (Report, bool) {
 	alive, timeout := p.cluster.Alive(name), downTimeout
 	var addrs []string

@@ -11,26 +11,27 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// JoinHops is the work of a member on a JoinRequest: it dials back, reads the list and writes it.
+// JoinHops is the number of hops that a member needs for a JoinRequest: it dials back, reads the list
+// and writes it.
 const JoinHops = late.Handshake + 2*late.Commit
 
-// JoinRequest is what a node without a peers list asks a member: to add the node to the agreed list.
+// JoinRequest asks a member to add a node that has no peers list to the agreed list.
 type JoinRequest struct {
 	PID  uint32 `json:"pid,omitempty"`  // 0 means the next free one
-	Port uint16 `json:"port,omitempty"` // of messages; 0 means that of the member, or the next free one at the same address
-	// ControlPort is that of a new entry with Port; 0 means the default.
+	Port uint16 `json:"port,omitempty"` // for messages; 0 means the member's port, or the next free one at the same address
+	// ControlPort is the control port for a new entry, if Port is set; 0 means the default.
 	ControlPort uint16 `json:"control_port,omitempty"`
 	// KeepPort asks for the member's port even if the entry of a stopped node has it, except on
 	// loopback.
 	KeepPort bool `json:"keep_port,omitempty"`
-	// Zone is that of a new entry.
+	// Zone is the zone for a new entry.
 	Zone string `json:"zone,omitempty"`
-	// Addresses are those of the node's machine.
+	// Addresses are the IP addresses of the node's machine.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Advertise is the IP address or host name for the entry; "" means the address from which the
 	// node connects.
 	Advertise string `json:"advertise,omitempty"`
-	// Rename is the new name of a node that makes the request under its former one.
+	// Rename is the new name of a node that makes the request under its former name.
 	Rename string `json:"rename,omitempty"`
 	// IfListed updates the node's entry, and adds none if it was removed.
 	IfListed bool `json:"if_listed,omitempty"`
@@ -40,17 +41,19 @@ type JoinRequest struct {
 
 	// Observer asks for the list and leaves it unchanged.
 	Observer bool `json:"observer,omitempty"`
-	// DialBack asks only whether the member reaches the control port of the node, which runs.
+	// DialBack asks only whether the member reaches the control port of the node, which is already
+	// running.
 	DialBack bool `json:"dial_back,omitempty"`
 	// Discover asks a node without a cluster for its discovery.Report.
 	Discover bool `json:"discover,omitempty"`
 }
 
-// JoinReply is the answer: the agreed list with the node, or the reason why it was not added.
+// JoinReply answers a JoinRequest with the agreed list that includes the node, or with the reason why
+// the node was not added.
 type JoinReply struct {
 	Peers *peers.Peers `json:"peers,omitempty"`
 	Error string       `json:"error,omitempty"`
-	Later bool         `json:"later,omitempty"` // the reason will probably pass
+	Later bool         `json:"later,omitempty"` // the failure is probably temporary
 	// Everywhere means that all members would give this reason.
 	Everywhere bool `json:"everywhere,omitempty"`
 	// Advice is for the log of a node that was added at the address of a stopped one.
@@ -68,9 +71,9 @@ func CheckObserver(list *peers.Peers, name string) error {
 	return nil
 }
 
-// Join returns the list with the node called name, which has connected to the member via from the
-// address from. It returns list itself if that has the node already, with a present address. The
-// two lists share the entries that do not change.
+// Join returns the list with an entry for the node called name. via is the entry of the member that was
+// asked, and from is the node's source address. Join returns list itself if the node already has an
+// up-to-date entry. Otherwise the two lists share the entries that do not change.
 func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) (*peers.Peers, error) {
 	before, after := r.Change(list, via, name, from)
 	if after == nil || before != nil && Same(&peers.Peers{Peers: []*peers.Peer{before}}, &peers.Peers{Peers: []*peers.Peer{after}}) {
@@ -94,8 +97,8 @@ func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from 
 	return joined, nil
 }
 
-// Change returns the entry that the node has in the list, and the one that it asks for, which may
-// collide with others. Each is nil if there is none. The arguments are those of Join.
+// Change returns the node's current entry and the entry that it requests, which may collide with other
+// entries. Each is nil if there is none. The arguments are the same as for Join.
 func (r JoinRequest) Change(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) (before, after *peers.Peer) {
 	former := name
 	if r.Rename != "" {
@@ -136,13 +139,13 @@ func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from
 	return p
 }
 
-// ChoosesPort reports whether the member chooses the node's port: the node states none, does not
-// listen yet, and has no address in the list. before is its entry, or nil.
+// ChoosesPort reports whether the member chooses the node's port: the node requests none, does not
+// listen yet, and has no address in the list. before is the node's current entry, or nil.
 func (r JoinRequest) ChoosesPort(before *peers.Peer) bool {
 	return r.Port == 0 && !r.IfListed && (before == nil || HasVacated(before))
 }
 
-// choosePort raises the ports of p to the next ones that are free on its host, unless it keeps them.
+// choosePort raises the ports of p to the next ones that are free on its host, unless KeepPort applies.
 func (r JoinRequest) choosePort(list *peers.Peers, p *peers.Peer) {
 	if r.KeepPort && !p.IsLoopback() {
 		return
@@ -189,8 +192,9 @@ func (r JoinRequest) moves(p *peers.Peer) bool {
 	return err == nil && !slices.Contains(r.Addresses, ip.Unmap())
 }
 
-// setHost gives p the address that it advertises, else the one from which it has connected. Over
-// loopback that is the member's own one: both are on one machine.
+// setHost gives p the address that the node advertises, or else the address from which it has
+// connected. A node that has connected over loopback gets the member's address, because both run on one
+// machine.
 func (r JoinRequest) setHost(p, via *peers.Peer, from netip.Addr) {
 	switch {
 	case r.Advertise != "":
@@ -214,8 +218,8 @@ func SetHost(p *peers.Peer, host string) {
 // HasHost reports whether p is dialled at host, in any spelling. Nothing is resolved.
 func HasHost(p *peers.Peer, host string) bool { return canonical(p.Host()) == canonical(host) }
 
-// Contradicts reports whether a node that advertises host needs another entry than p. An IP address
-// does not contradict a host name: it says what the name stands for.
+// Contradicts reports whether a node that advertises host needs another entry than p. An advertised IP
+// address does not contradict a listed host name, because it may be the address behind that name.
 func Contradicts(p *peers.Peer, host string) bool {
 	_, notIP := netip.ParseAddr(host)
 	_, listedByName := netip.ParseAddr(p.Host())
@@ -240,7 +244,7 @@ func shallowCopy(list *peers.Peers) *peers.Peers {
 	return &c
 }
 
-// Reject returns a reply with a reason. later means that it will probably pass.
+// Reject returns a reply with a reason. later means that the failure is probably temporary.
 func Reject(later bool, format string, args ...any) JoinReply {
 	return JoinReply{Error: fmt.Sprintf(format, args...), Later: later}
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// ParseBind returns the address in kith.Config.Bind, the zero one if that stands for all.
+// ParseBind parses kith.Config.Bind. It returns the zero Addr if the text means all addresses.
 func ParseBind(text string) (netip.Addr, error) {
 	ip, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"))
 	switch ip = ip.Unmap(); {
@@ -41,15 +41,16 @@ func (c *Config) CheckBind(ctx context.Context) error {
 	return socket.Close()
 }
 
-// IsControlPortFree reports whether no process of this machine has the control port that belongs to a
-// message port. It listens there for a moment.
+// IsControlPortFree reports whether the control port that belongs to a message port is free on this
+// machine. It listens on that port for a moment.
 func (c *Config) IsControlPortFree(ctx context.Context, port uint16) bool {
 	socket, err := c.Network.ListenPacket(ctx, net.JoinHostPort(hostOf(c.Bind), strconv.Itoa(int(port)+ControlOffset)))
 	return err == nil && socket.Close() == nil
 }
 
-// checkDialled returns an error if other nodes would dial an address of the machine on which the node
-// does not listen. An address that the machine lacks may lead to it through NAT.
+// checkDialled returns an error if other nodes would dial an address of this machine on which the node
+// does not listen. An address that the machine lacks is accepted, because NAT may forward it to the
+// node.
 func (e *Endpoint) checkDialled(machine []netip.Addr) error {
 	if bind := e.cfg.Bind; bind.IsValid() && bind != e.Advertise && (e.Advertise.IsLoopback() || slices.Contains(machine, e.Advertise)) {
 		return fmt.Errorf("kith: Config.Bind (--bind) is %s, and other nodes dial %s at %s, another address of this machine: "+

@@ -7,8 +7,8 @@ import (
 )
 
 // A node cannot see which of its addresses work: lists have typos, names are stale, firewalls block
-// ports, and machines have several networks. Its callers can, and each hello names the address that
-// was dialled. So a node advertises an address at which it is called (S23).
+// ports, and machines have several networks. But each incoming hello (a call) names the address that
+// the caller has dialled. So a node advertises an address at which calls arrive (S23).
 
 // Address is where other nodes reach a node.
 type Address struct {
@@ -35,34 +35,36 @@ type entry struct {
 	Address        // without an IP address if there is a host name
 }
 
-// situation is all that the choice of an address depends on.
+// situation holds all inputs to the choice of an address.
 type situation struct {
-	current Address // is advertised
-	former  Address // was confirmed in the last run; the node listens on its ports
-	// entry has the ports of current if the node does not listen on the listed ones. It is zero if
-	// the node is not listed, or cannot move there.
+	current Address // the advertised address
+	former  Address // the confirmed address of the last run; the node listens on its ports
+	// entry is the node's entry, but with the ports of current if the node does not listen on the
+	// listed ports. It is zero if the node is not listed, or cannot move to its entry.
 	entry entry
 
-	// calls are the recent ones, and all that have arrived at current.
+	// calls has the recent calls, and all calls that have arrived at current.
 	calls []call
 	// visitors are the live members that call this node at its entry.
 	visitors []string
 
-	own    []netip.Addr // of the machine
-	source netip.Addr   // of the node's latest connection
-	named  netip.Addr   // of its host name, if that has changed since the start
+	own    []netip.Addr // the machine's addresses
+	source netip.Addr   // the local address of the node's latest connection
+	named  netip.Addr   // the address of its host name, if that has changed since the start
 
 	stated bool // see Endpoint.IsStated
 	pinned bool // a setting determines the IP address
-	lost   bool // the machine has had the current IP address, and has it no more
+	lost   bool // the machine used to have the current IP address, and no longer has it
 }
 
-// choose returns the address to advertise. The first rule that applies counts:
+// choose returns the address to advertise. The first rule that applies decides:
 //
 //  1. The node moves to its entry when all its visitors have reached it there.
-//  2. It stays where it is called, unless it is at its entry and a visitor gets through only elsewhere.
-//  3. It takes another of its addresses at which it is called.
-//  4. If it has lost its IP address, it takes the stated one, or else the source of its own calls.
+//  2. It stays at the current address if calls arrive there, unless that address is its entry and a
+//     visitor reaches it only at another address.
+//  3. It moves to another of its addresses at which calls arrive.
+//  4. If it has lost its IP address, it takes the address that its list states, or else the source
+//     address of its own connections.
 //  5. It follows its host name.
 //
 // The result is certain if visitors have confirmed it. Otherwise calls may still be on their way.
@@ -122,15 +124,15 @@ func (s situation) usesEntry(c call) bool {
 }
 
 // isShutOut reports whether a call is from a visitor that was away when the node moved to its entry,
-// and has not reached it there. The addresses of one host name are equally good.
+// and has not reached the node there. All addresses of one host name count as the same address.
 func (s situation) isShutOut(c call) bool {
 	atCurrent := func(other call) bool { return other.from == c.from && other.at == s.current.Control }
 	left := c.at.Port() != s.current.Control.Port() || s.entry.Control.Addr().IsValid()
 	return s.listed() == s.current && left && slices.Contains(s.visitors, c.from) && !slices.ContainsFunc(s.calls, atCurrent)
 }
 
-// addressOf returns where a call has arrived, and whether the node may advertise that. An unknown IP
-// address may belong to a load balancer.
+// addressOf returns the address at which a call has arrived, and whether the node may advertise it. The
+// node does not advertise an unknown IP address, which may belong to a load balancer.
 func (s situation) addressOf(c call) (_ Address, ok bool) {
 	ports, ip := s.current, c.at.Addr()
 	if c.at.Port() != ports.Control.Port() {

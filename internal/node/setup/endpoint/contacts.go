@@ -75,7 +75,7 @@ type search struct {
 	running   map[string]bool // by contact
 	answering map[string]bool // the running contacts that have received the request
 	failures  map[string]attempt
-	resolved  time.Time // when the first lookup of a name has last succeeded
+	resolved  time.Time // when the first lookup of any name most recently succeeded
 }
 
 // run blocks until a contact accepts, the search is hopeless, its time is over, or ctx ends.
@@ -224,7 +224,7 @@ func (s *search) try(ctx context.Context, contact string, connected chan<- strin
 	}
 }
 
-// record takes the result of an attempt that has not ended the search.
+// record stores the result of an attempt that has not ended the search.
 func (s *search) record(a attempt) {
 	delete(s.running, a.contact)
 	delete(s.answering, a.contact)
@@ -281,7 +281,7 @@ func (s *search) timeout() error {
 	return unansweredError{s.failure()}
 }
 
-// failure returns the latest error of each contact, the answers of nodes first.
+// failure returns the latest error of each contact. Errors from nodes that have answered come first.
 func (s *search) failure() error {
 	all := slices.SortedFunc(maps.Values(s.failures), func(a, b attempt) int {
 		return cmp.Or(cmp.Compare(b.verdict, a.verdict), cmp.Compare(a.contact, b.contact))

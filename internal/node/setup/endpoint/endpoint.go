@@ -29,7 +29,7 @@ import (
 // ErrNoKey means that the node would listen beyond loopback without a cluster key.
 var ErrNoKey = errors.New("kith: no cluster key")
 
-// Config describes the node. Fields without a comment are those of kith.Config.
+// Config describes the node. Fields without a comment mean the same as in kith.Config.
 type Config struct {
 	Name          string
 	PID           uint32
@@ -43,14 +43,14 @@ type Config struct {
 	Advertise     string      // the host alone
 	Self          *peers.Peer // the node's entry in the list
 	OwnsEntry     bool        // the node has joined, so it may change the address in its entry
-	Origin        Origin      // of the addresses in its list
+	Origin        Origin      // where the addresses in its list come from
 	Edited        bool        // the host of Self has been edited since the last run
 	KeepPort      bool        // see peerlist.JoinRequest
 	Observer      *peers.Peer // the entry that an observer runs with, which is in no list; set by Observe
 	Joined        string      // the ID of the cluster that has accepted this node; set by Join and Observe
 	Feature       uint64      // see link.Identity
 	OldestFeature uint64      // see link.Config
-	Last          Memory      // of the node's earlier runs
+	Last          Memory      // what the node remembers from earlier runs
 	Network       link.Network
 	Host          host.Host
 	Log           *slog.Logger
@@ -65,14 +65,14 @@ type Endpoint struct {
 	Bind      string         // of the control port
 	Advertise netip.Addr     // at the start; see Advertised
 	ID        membership.Incarnation
-	// FormerHost is the address that the list had for this node if Self has the configured one instead.
+	// FormerHost is the host that the list had for this node, if Self has the configured host instead.
 	FormerHost string
 
 	cfg         Config
-	bound       netip.Addr   // of both ports, zero for all addresses
-	record      netip.Addr   // of the host name at the start, zero if it had none
+	bound       netip.Addr   // the address of both ports, zero for all addresses
+	record      netip.Addr   // what the host name resolved to at the start, zero if it did not resolve
 	provisional bool         // the name had no address of this machine at the start
-	relay       net.Listener // of the former message port, nil without one
+	relay       net.Listener // listens on the former message port, nil without one
 	hasMessages bool         // the node listens on its message port
 	portsErr    error        // why the node has started without the listed ports
 	tracker     tracker
@@ -100,7 +100,7 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 		return nil, fmt.Errorf("%w: refusing to listen on %s, where anyone could join: run %s and copy that file to every peer, or set Config.Insecure (--insecure)",
 			ErrNoKey, e.Self.ControlEndpoint(), create)
 	}
-	if cfg.Bind.IsValid() { // the node answers at no other one
+	if cfg.Bind.IsValid() { // the node answers at no other address
 		e.cfg.Host.Addresses, e.cfg.Host.AddressesErr = []netip.Addr{cfg.Bind}, nil
 	}
 	e.tracker.machine = e.cfg.Host.Addresses
@@ -144,7 +144,7 @@ func givenName(configured string, list *peers.Peers) string {
 // not exist. It returns "" if the key is part of the configuration, or if there is no place for one.
 func (e *Endpoint) KeyFile() string { return e.cfg.KeyFile }
 
-// warn logs addresses that only work for this node, or only for the others.
+// warn logs a warning if this node's address may work only for itself, or only for the other nodes.
 func (e *Endpoint) warn(list *peers.Peers) {
 	switch remote := slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() }); {
 	case e.cfg.Host.AddressesErr != nil && remote && e.cfg.JoinHost() == "":
@@ -168,8 +168,9 @@ func (e *Endpoint) MessageEndpoint() string {
 	return "tcp://" + net.JoinHostPort(host, port)
 }
 
-// Pending describes what of a newer list takes effect only when this node restarts, "" if nothing does.
-// It advises the restart only if the address in the node's entry is accepted; see [Endpoint.EntryState].
+// Pending describes a change in a newer list that takes effect only when this node restarts, "" if
+// there is none. It advises the restart only if the address in the node's entry is accepted; see
+// [Endpoint.EntryState].
 func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
 	remedy := ""
 	if e.EntryState(list) == EntryAccepted {
@@ -195,7 +196,7 @@ func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
 		return fmt.Sprintf("%s is now named %s in the peers list", e.Self.Name, list.Peers[i].Name) + remedy
 	}
 	follows := e.IsMovable() && now.IPAddr != "" && !e.IsEdited(ipOf(now))
-	if follows || e.FormerHost != "" && peerlist.HasHost(now, e.FormerHost) { // this node is changing that
+	if follows || e.FormerHost != "" && peerlist.HasHost(now, e.FormerHost) { // this node is changing the host itself
 		now = now.Clone()
 		peerlist.SetHost(now, e.Self.Host())
 	}

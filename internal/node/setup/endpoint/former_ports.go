@@ -17,12 +17,13 @@ import (
 
 // A firewall may block the new ports of an entry. So the node listens on its former ports too, and
 // advertises them until members have reached the new ones. A message engine has only one port, so the
-// node relays the connections of the other.
+// node relays connections from the former message port to the engine.
 
 // relayGrace is how long a relayed connection lasts after the node has begun to close.
 const relayGrace = time.Second
 
-// isListedPort reports whether this node, or another one that may share its machine, is listed with a port.
+// isListedPort reports whether the list gives the port to this node, or to a node that may share its
+// machine.
 func (e *Endpoint) isListedPort(list *peers.Peers, port uint16) bool {
 	return slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool {
 		return (p.Port == port || p.Control() == port) && (p.Host() == e.Self.Host() || p.IsLoopback() || e.IsOwn(ipOf(p)))
@@ -64,9 +65,9 @@ func (e *Endpoint) FormerPort() uint16 {
 	return 0
 }
 
-// Listening takes the address that the control port advertises, and the message port, which is 0 if the
-// node has none. It opens the former message port, which the caller must serve with [Endpoint.Relay].
-// It blocks for a second at most.
+// Listening records the advertised control address, and the message port, which is 0 if the node has
+// none. It opens the former message port, which the caller must serve with [Endpoint.Relay]. It blocks
+// for a second at most.
 func (e *Endpoint) Listening(ctx context.Context, control netip.AddrPort, messagePort uint16) {
 	// The system has chosen the ports of a standalone node, and perhaps of an observer.
 	if e.Self.Control() == 0 {
@@ -137,23 +138,25 @@ func (e *Endpoint) localMessagePort() netip.AddrPort {
 	return netip.AddrPortFrom(cmp.Or(e.bound, netip.AddrFrom4([4]byte{127, 0, 0, 1})), e.Self.Port)
 }
 
-// HasFormerPorts reports whether the node listens on a port of its last run that its entry did not have
-// at the start.
+// HasFormerPorts reports whether the node still listens on a port from its last run that differs from
+// the ports in its entry at the start.
 func (e *Endpoint) HasFormerPorts() bool {
 	e.tracker.mu.Lock()
 	defer e.tracker.mu.Unlock()
 	return e.tracker.former.withIP(netip.Addr{}) != addressOf(e.Self)
 }
 
-// AwaitsPorts reports whether the node listens on the ports of an entry, and advertises others.
+// AwaitsPorts reports whether the node listens on the ports of an entry, but still advertises other
+// ports.
 func (e *Endpoint) AwaitsPorts(p *peers.Peer) bool {
 	e.tracker.mu.Lock()
 	defer e.tracker.mu.Unlock()
 	return e.hasPorts(p) && addressOf(p) != e.tracker.current.withIP(netip.Addr{})
 }
 
-// CloseFormerPorts closes the former message port, and reports whether the caller is to close the former
-// control port. It does nothing while the node advertises one of them. It must not overlap with Next.
+// CloseFormerPorts closes the former message port, and reports whether the caller must close the former
+// control port. It does nothing while the node advertises a former port. It must not be called
+// concurrently with Next.
 func (e *Endpoint) CloseFormerPorts() bool {
 	t := &e.tracker
 	t.mu.Lock()

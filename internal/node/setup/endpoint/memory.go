@@ -11,21 +11,22 @@ import (
 // Memory is what a node remembers about addresses between its runs. It is part of a file in the state
 // directory, and all of it may be missing.
 type Memory struct {
-	// Own are the addresses of its machine that this node has advertised, the latest first. They tell a
-	// move from NAT and from an edit.
+	// Own are the addresses of its machine that this node has advertised, the latest first. They let
+	// the node distinguish a move from NAT and from an edit of its entry.
 	Own []netip.Addr `json:"own,omitempty"`
-	// Machine are all addresses that the machine had together with the first of Own.
+	// Machine lists all addresses that the machine had when it had Own[0].
 	Machine []netip.Addr `json:"machine,omitempty"`
 	// Confirmed is the control address at which this node was last called, if its list states addresses.
 	Confirmed netip.AddrPort `json:"confirmed,omitzero"`
-	// MessagePort and Advertise are the port and the setting that it had then. Release 0.12.0 drops both.
+	// MessagePort and Advertise are the node's message port and Config.Advertise at that time. Release
+	// 0.12.0 drops both.
 	MessagePort uint16 `json:"message_port,omitempty"`
 	Advertise   string `json:"advertise,omitempty"`
 	// Answered has the control addresses at which its peers have last answered, by name.
 	Answered map[string]netip.AddrPort `json:"answered,omitempty"`
 }
 
-// maxOwnAddresses bounds Memory.Own. A cache can be several moves behind.
+// maxOwnAddresses bounds Memory.Own. Several are kept because a cache can be several moves behind.
 const maxOwnAddresses = 4
 
 // Remember returns m with this node's present addresses. It does not change m.Answered.
@@ -40,7 +41,7 @@ func (e *Endpoint) Remember(m Memory) Memory {
 	} else if confirmed.Control.IsValid() {
 		m.Confirmed, m.MessagePort, m.Advertise = confirmed.Control, confirmed.MessagePort, e.cfg.Advertise
 	}
-	if !e.hasMessages { // the port may be the program's
+	if !e.hasMessages { // the program may use that port for its own sockets
 		m.MessagePort = 0
 	}
 
@@ -80,7 +81,7 @@ func (e *Endpoint) hasFormerIP() bool {
 func (e *Endpoint) recallOwn(records []netip.Addr) {
 	switch former := e.cfg.Last.Own; {
 	case len(former) == 0:
-	case e.MayHaveMoved() && slices.Contains(former, e.Advertise): // behind NAT, it was never the machine's
+	case e.MayHaveMoved() && slices.Contains(former, e.Advertise): // a machine behind NAT never had that address
 		e.Advertise = closestAddress(e.cfg.Host.Addresses, e.Advertise, e.Advertise)
 	case len(records) > 1 && !e.provisional && former[0].Is4() == e.Advertise.Is4():
 		e.Advertise = closestAddress(records, former[0], e.Advertise) // the network of the last run
@@ -116,9 +117,10 @@ func (e *Endpoint) recallConfirmed(list *peers.Peers) {
 	}
 }
 
-// FormerContacts returns where the peers have answered in earlier runs, by name. It returns nil if both
-// the machine and the entry have another address now, because a copy of the state directory with its own
-// list must not call the original cluster. The caller must not change the result.
+// FormerContacts returns the addresses at which the peers have answered in earlier runs, by name. It
+// returns nil if both the machine and the entry have another address now, because a copy of the state
+// directory with its own list must not dial the original cluster. The caller must not change the
+// result.
 func (e *Endpoint) FormerContacts() map[string]netip.AddrPort {
 	if former := e.cfg.Last.formerIP(); e.IsStated() && former.IsValid() && (e.hasFormerIP() || ipOf(e.cfg.Self) == former) {
 		return e.cfg.Last.Answered

@@ -8,15 +8,15 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// IsMovable reports whether the IP address in this node's entry follows its machine, because no file
-// or setting of the node states it.
+// IsMovable reports whether the IP address in this node's entry is updated when its machine's address
+// changes. That is the case if no file or setting of the node states the address.
 func (e *Endpoint) IsMovable() bool {
 	ip := e.listedIP()
 	return e.placesItself() && e.cfg.Advertise == "" && ip.IsValid() && !ip.IsLoopback() && !e.IsEdited(ip)
 }
 
-// MustPublish reports whether the node must make sure that its entry has Config.Advertise. A list
-// that it has only remembered or received may be outdated.
+// MustPublish reports whether the node must make sure that its entry has the host in Config.Advertise.
+// A list that the node has only remembered or received may be outdated.
 func (e *Endpoint) MustPublish() bool {
 	return e.FormerHost != "" || e.placesItself() && e.cfg.Advertise != ""
 }
@@ -24,23 +24,24 @@ func (e *Endpoint) MustPublish() bool {
 // ConfiguredHost returns the host in Config.Advertise, "" if there is none.
 func (e *Endpoint) ConfiguredHost() string { return e.cfg.Advertise }
 
-// placesItself reports whether the node has an entry that no list of its own states.
+// placesItself reports whether the node chooses the address in its entry, because its list only records
+// addresses.
 func (e *Endpoint) placesItself() bool { return e.cfg.Origin.Recorded() && e.cfg.Observer == nil }
 
-// MayHaveMoved reports whether the node is movable, its machine lacks the address of its entry, and
-// no member has confirmed that entry at this start. It may also be behind NAT, or a clone.
+// MayHaveMoved reports whether the node is movable, its machine lacks the address of its entry, and no
+// member has confirmed that entry at this start. Such a node has moved, is behind NAT, or is a clone.
 func (e *Endpoint) MayHaveMoved() bool {
 	return e.IsMovable() && e.cfg.Joined == "" && !e.IsOwn(e.listedIP())
 }
 
-// ListsMove reports whether the node puts ip into its entry after it has lost its former address. A
-// written entry stays unless the machine has got a new address, because the lost one may return.
+// ListsMove reports whether the node puts ip into its entry after it has lost its former address. With
+// the origin Written, it does so only if ip is new to the machine, because the lost address may return.
 func (e *Endpoint) ListsMove(ip netip.Addr) bool {
 	return e.IsMovable() && (e.cfg.Origin != Written || !e.IsOwn(ip))
 }
 
-// OwnAddresses returns the addresses on which the node listens, first those closest to its entry. They
-// are from its start, or from when it last lost one.
+// OwnAddresses returns the addresses on which the node listens, sorted by their closeness to the
+// address in its entry. They were read at the node's start, or when it last lost an address.
 func (e *Endpoint) OwnAddresses() []netip.Addr {
 	e.tracker.mu.Lock()
 	defer e.tracker.mu.Unlock()
@@ -51,7 +52,8 @@ func (e *Endpoint) OwnAddresses() []netip.Addr {
 	})
 }
 
-// Entry returns a copy of Self, with the IP address and the ports that the node advertises if the list has them.
+// Entry returns a copy of Self, updated with the IP address and the ports in list if the node
+// advertises them.
 func (e *Endpoint) Entry(list *peers.Peers) *peers.Peer {
 	self, at := e.Self.Clone(), e.Advertised()
 	listed, err := list.Get(self.Name)

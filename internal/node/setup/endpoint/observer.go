@@ -65,12 +65,13 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 	return a.list, nil
 }
 
-// doubtTime is how long an observer prefers other peers of its list to a peer whose answer has none
-// of those peers.
+// doubtTime is how long an observer with its own list distrusts an answer that has none of the other
+// peers in that list, and asks other peers instead.
 const doubtTime = 3 * time.Second
 
-// doubtUntil returns a request.doubt. A node of another cluster may have the address of a listed
-// peer. Its answer then has no other entry of the list, which is also true if the list is outdated.
+// doubtUntil returns a request.doubt. A node of another cluster may have the address of a listed peer.
+// Its answer then has no other entry of own. The same happens if own is outdated, so the doubt lasts
+// only until end.
 func doubtUntil(end time.Time, own *peers.Peers) func(answer) error {
 	return func(a answer) error {
 		others := slices.DeleteFunc(own.Sorted(), func(p *peers.Peer) bool { return p.Name == a.member.Name })

@@ -12,9 +12,9 @@ type Origin int
 
 // The origins.
 const (
-	Stated   Origin = iota // a file, a server or the program
-	Received               // a member, or the expected nodes
-	Written                // the same, through a file that the node writes and a person may edit
+	Stated   Origin = iota // a file, a server or the program states them
+	Received               // they come from a member, or from the expected nodes
+	Written                // like Received, but kept in a file that the node writes and a person may edit
 )
 
 // Recorded reports whether the list only records where nodes run. Then the node's entry follows its
@@ -27,8 +27,9 @@ func (e *Endpoint) IsStated() bool { return e.cfg.Origin == Stated && e.cfg.Obse
 // IsEdited reports whether a person has put ip into the entry of a node that writes its file, and the
 // machine has yet to get that address. The node leaves such an entry alone.
 //
-// Edits also arrive through the cluster, and outlast restarts. So every address counts that the node
-// has never had, unless it remembers none, as behind NAT or after the loss of its state.
+// Edits also arrive through the cluster, and outlast restarts. So any address that the node has never
+// had counts as an edit. The exception is a node that remembers no addresses, for example behind NAT or
+// after the loss of its state.
 func (e *Endpoint) IsEdited(ip netip.Addr) bool {
 	switch {
 	case e.cfg.Origin != Written || e.IsOwn(ip) || placeholder.Is(ip):
@@ -39,8 +40,8 @@ func (e *Endpoint) IsEdited(ip netip.Addr) bool {
 	return len(e.cfg.Last.Own) > 0 && !slices.Contains(e.cfg.Last.Own, ip)
 }
 
-// isLate reports whether the machine has had the address of the entry, and has got no new one since. It
-// has not moved then: an interface is late, such as a VPN.
+// isLate reports whether the machine used to have the address of the entry, and has got no new address
+// since. In that case the machine has not moved: an interface, such as a VPN, is not up yet.
 func (e *Endpoint) isLate() bool {
 	had, listed := e.cfg.Last.Machine, e.listedIP()
 	isNew := func(ip netip.Addr) bool {

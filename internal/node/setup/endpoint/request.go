@@ -26,7 +26,7 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// answerTimeout is longer than a member works on a request.
+// answerTimeout is longer than the time that a member spends on a request.
 const answerTimeout, answerHops = 15 * time.Second, peerlist.JoinHops + late.RoundTrip
 
 // request is a request to join, and the identity with which this node makes it.
@@ -50,7 +50,7 @@ func (r *request) continues(run locate.Run) {
 	r.former, _ = netip.ParseAddrPort(run.Entry(r.name).ControlEndpoint()) // host names are not compared
 }
 
-// answer is what a member that has accepted the request says.
+// answer is the reply of a member that has accepted the request.
 type answer struct {
 	list   *peers.Peers
 	member link.Identity
@@ -58,7 +58,7 @@ type answer struct {
 	advice string     // see peerlist.JoinReply
 }
 
-// send makes the request at the contacts until one accepts it, and then sets c.Joined, and
+// send sends the request to the contacts until one accepts it. It then sets c.Joined, and also
 // c.Cluster if the list does not name the cluster.
 func (c *Config) send(ctx context.Context, r request, contacts []string) (answer, error) {
 	contacts, err := c.usable(contacts, r.key)
@@ -208,8 +208,9 @@ func (r request) accept(a answer) attempt {
 	return attempt{verdict: accepted, answer: a}
 }
 
-// isForeign reports whether a contact belongs to another cluster than this node's state. Its
-// address may have been reused, and it must neither add this node to its list nor contest its name.
+// isForeign reports whether a contact belongs to another cluster than this node's state, as happens
+// when an address is reused. Such a contact must neither add this node to its list nor contest its
+// name.
 func (r request) isForeign(contact link.Identity) bool {
 	return r.clusterID != "" && contact.ClusterID != "" && contact.ClusterID != r.clusterID
 }

@@ -18,7 +18,7 @@ import (
 const maxTries = 8
 
 // resolve sets Advertise to the IP address that other nodes are likely to dial. In some networks a name
-// resolves only once its node runs: then one of this machine's addresses must do.
+// resolves only once its node runs. In that case resolve uses one of this machine's addresses.
 func (e *Endpoint) resolve(ctx context.Context, list *peers.Peers) error {
 	if e.Advertise = e.cfg.advertised(); e.Advertise.IsValid() {
 		return nil
@@ -46,7 +46,8 @@ func (e *Endpoint) resolve(ctx context.Context, list *peers.Peers) error {
 	return nil
 }
 
-// changedRecord returns the address of the node's name if it no longer has the one of the start, else zero.
+// changedRecord returns the new address of the node's name if the name no longer resolves to the
+// address that it had at the start. Otherwise it returns zero.
 func (e *Endpoint) changedRecord(ctx context.Context) netip.Addr {
 	ips, _ := e.lookUp(ctx, e.Self.Host())
 	if ips = slices.DeleteFunc(ips, netip.Addr.IsLoopback); len(ips) == 0 || slices.Contains(ips, e.record) {
@@ -69,9 +70,9 @@ func (e *Endpoint) WarnIfUnresolved(ctx context.Context) {
 	}
 }
 
-// outwardAddress returns the address to advertise for a node whose host name resolves to loopback,
-// as Debian's /etc/hosts has it: the address of this machine that is closest to the other peers.
-// If they are all on loopback too, it returns that. It waits for DNS, three seconds at most.
+// outwardAddress returns the address to advertise for a node whose host name resolves to loopback, as
+// in Debian's /etc/hosts. That is the address of this machine that is closest to the other peers. If
+// all of them are on loopback too, it returns loopback. It waits for DNS, three seconds at most.
 func (e *Endpoint) outwardAddress(ctx context.Context, list *peers.Peers, loopback netip.Addr) netip.Addr {
 	others := slices.DeleteFunc(list.Sorted(), func(p *peers.Peer) bool { return p.Name == e.Self.Name })
 	addrs := make([]netip.Addr, min(len(others), maxTries))
@@ -109,8 +110,8 @@ func likelyAddress(addresses []netip.Addr) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 }
 
-// closestAddress returns the routable one of addresses that has the longest prefix in common with
-// like, or fallback if none is of its family.
+// closestAddress returns the routable address that has the longest prefix in common with like. It
+// returns fallback if no routable address has the same IP family as like.
 func closestAddress(addresses []netip.Addr, like, fallback netip.Addr) netip.Addr {
 	best, longest := fallback, -1
 	for _, ip := range addresses {
@@ -161,13 +162,14 @@ func (e *Endpoint) choose(ips []netip.Addr) netip.Addr {
 	return ips[0]
 }
 
-// IsOwn reports whether this machine has an address.
+// IsOwn reports whether ip is an address of this machine.
 func (e *Endpoint) IsOwn(ip netip.Addr) bool {
 	return ip.IsLoopback() || slices.Contains(e.cfg.Host.Addresses, ip)
 }
 
-// IsDoubtful reports whether other nodes may be unable to reach this one although they know its
-// address: it has chosen that by itself, or the address is not one of this machine's.
+// IsDoubtful reports whether other nodes may be unable to reach this node although they know its
+// address. That is possible if the node has chosen the address itself, or if the address is not one of
+// this machine's.
 func (e *Endpoint) IsDoubtful() bool {
 	return e.cfg.Advertise != "" || e.record.IsValid() && e.record != e.Advertise && !e.listedIP().IsValid() ||
 		!e.Advertise.IsLoopback() && (e.cfg.OwnsEntry || !e.IsOwn(e.Advertise))

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// callTime is how long a call counts that has not arrived at the advertised address. Visitors call
-	// more often than that.
+	// callTime is how long the node remembers a call that has arrived at another address than the
+	// advertised one. Visitors call more often than that.
 	callTime = 12 * time.Second
 	// settleTime is how long an uncertain choice must last before the node moves.
 	settleTime = 2 * time.Second
-	// machinePause is the time between two looks at the addresses of the machine.
+	// machinePause is the time between two checks of the machine's addresses.
 	machinePause = 5 * time.Second
 	// maxCalls bounds the calls and host names that are remembered.
 	maxCalls = 4096
@@ -31,8 +31,8 @@ const (
 type tracker struct {
 	news chan struct{} // capacity 1; see Endpoint.Calls
 
-	// These belong to Endpoint.Next.
-	had, has bool      // the machine has ever had the current IP address; it had it in the last round
+	// Only Endpoint.Next and Endpoint.Moved use these fields, never concurrently.
+	had, has bool      // whether the machine has ever had the current IP address, and had it in the last round
 	wanted   Address   // the last choice
 	due      time.Time // when wanted applies
 
@@ -41,13 +41,13 @@ type tracker struct {
 	former    Address            // see situation
 	confirmed Address            // the latest advertised address at which a call has arrived
 	machine   []netip.Addr       // see OwnAddresses
-	calls     map[call]time.Time // when each has last arrived
+	calls     map[call]time.Time // when each call last arrived
 	hosts     map[string]bool    // the names by which the node has been called
 	tried     entry              // the entry of the last round
-	deadline  time.Time          // for visitors to reach tried; zero if they have, or there are none
+	deadline  time.Time          // for visitors to reach tried; zero if they have reached it, or there are no visitors
 }
 
-// NoteCall takes a hello that this node has accepted. It does not block.
+// NoteCall records a hello that this node has accepted. It does not block.
 func (e *Endpoint) NoteCall(h link.Hello) {
 	if h.To == "" || h.Name == h.To || h.Purpose == link.Join { // these may come through a load balancer
 		return
@@ -84,7 +84,8 @@ func (t *tracker) note(c call) {
 	}
 }
 
-// Calls receives a value after a call that may change the result of Next. It is for one reader.
+// Calls returns a channel that is signalled after a call that may change the result of Next. Only one
+// goroutine may receive from it.
 func (e *Endpoint) Calls() <-chan struct{} { return e.tracker.news }
 
 // Advertised returns the address that the node advertises. It does not block.
@@ -94,7 +95,7 @@ func (e *Endpoint) Advertised() Address {
 	return e.tracker.current
 }
 
-// Moved notes that the node advertises another address. It must not overlap with Next.
+// Moved records that the node advertises another address. It must not be called concurrently with Next.
 func (e *Endpoint) Moved(to Address) {
 	t := &e.tracker
 	t.had = slices.Contains(e.presentAddresses(), to.Control.Addr())
@@ -113,7 +114,8 @@ type Step struct {
 	Lost bool
 	// Confirms means that the first call has arrived at the advertised address.
 	Confirms bool
-	// Wait is the time until Next is due again. With 0, only a call or other arguments change its result.
+	// Wait is the time until Next must be called again. If it is 0, only an incoming call or different
+	// arguments can change the result.
 	Wait time.Duration
 }
 
@@ -151,7 +153,8 @@ func (e *Endpoint) Next(ctx context.Context, list *peers.Peers, visitors []strin
 	return step
 }
 
-// describe completes s, which has the machine's addresses. It forgets the calls that no longer count. mu is held.
+// describe fills in s, in which own must already be set. It forgets the calls that no longer count. mu
+// is held.
 func (t *tracker) describe(s *situation, list *peers.Peers) {
 	has := slices.Contains(s.own, t.current.Control.Addr()) || len(s.own) == 0 && t.has
 	s.current, s.former, s.lost = t.current, t.former, t.had && !has
@@ -170,8 +173,8 @@ func (t *tracker) describe(s *situation, list *peers.Peers) {
 	s.calls = slices.SortedFunc(maps.Keys(t.calls), func(a, b call) int { return a.at.Compare(b.at) })
 }
 
-// judgeEntry gives the visitors some time, unless they have called the node at its entry. It reports
-// whether the node is at its entry, and awaits no call. mu is held.
+// judgeEntry sets a deadline for the visitors, unless they have already called the node at its entry.
+// It reports whether the node is at its entry, and awaits no call. mu is held.
 func (t *tracker) judgeEntry(s situation, patience time.Duration) (settled bool) {
 	accepted := s.listed() == s.current && s.isCalled() && (s.entry.host == "" || t.hosts[s.entry.host])
 	if accepted || len(s.visitors) == 0 {
@@ -241,11 +244,11 @@ func (e *Endpoint) contradicts(p *peers.Peer) bool {
 // EntryState says whether members reach this node at its entry.
 type EntryState int
 
-// The states.
+// The states of an entry.
 const (
-	EntryAccepted     EntryState = iota // they do, or that cannot be checked
-	EntryUntried                        // it is new, and they are about to try it
-	EntryUnreached                      // some or all of them do not
+	EntryAccepted     EntryState = iota // members reach it, or that cannot be checked
+	EntryUntried                        // the entry is new, and members are about to try it
+	EntryUnreached                      // some or all members do not reach it
 	EntryContradicted                   // Config.Advertise names another host
 )
 

@@ -15,14 +15,15 @@ import (
 	"github.com/kith-go/kith/internal/node/host"
 )
 
-// Local has the files that a node without settings would use here. It is for commands, which often
-// lack the environment of the node beside them.
+// Local has the files that a node without settings would use on this machine. Commands use it, because
+// they often lack the environment of the node that runs beside them.
 type Local struct {
-	// File is the peers file, regardless of its content. Without one, FileErr says why; it matches
-	// fs.ErrNotExist unless a place is out of reach.
+	// File is the peers file, regardless of its content. If there is none, FileErr says why; it matches
+	// fs.ErrNotExist unless a path of the search is inaccessible.
 	File    Choice
 	FileErr error
-	// List is File, or the copy of a server's list, which is not for edits. ListErr is like FileErr.
+	// List is File, or else the copy of a server's list, which must not be edited. ListErr is like
+	// FileErr.
 	List    Choice
 	ListErr error
 	// Key is the key file, which may be missing.
@@ -31,8 +32,8 @@ type Local struct {
 	Places []string
 }
 
-// FindLocal surveys this machine for a command. dirs may have the copies of a server's list: they
-// are state directories, and parents of those. peersPath is the file that the user has named, or "".
+// FindLocal surveys this machine for a command. dirs are the state directories and their parents, in
+// which it looks for copies of a server's list. peersPath is the file that the user has named, or "".
 func FindLocal(peersPath string, dirs []string) Local {
 	machine := host.Real(link.System{})
 	id := Identity{Hostname: machine.Name, Addresses: machine.Addresses}
@@ -56,7 +57,8 @@ func (f Facts) local(copies []string) Local {
 	l := Local{File: f.found(), FileErr: f.Missing, Places: f.placesAndLast()}
 	followed := slices.ContainsFunc(f.Runs, func(r Run) bool { return f.used(r, l.File.Path) && r.Server == "" })
 
-	// A command edits /etc/peers.json only if that concerns this machine.
+	// A command edits /etc/peers.json only if that file may list this machine, or a node here has used
+	// it.
 	if last := f.Files[f.Last].List; f.Found == "" && !followed && (last == nil || !f.MayBeListed(last)) {
 		l.File = Choice{}
 	}
@@ -68,7 +70,7 @@ func (f Facts) local(copies []string) Local {
 	}
 	l.List, l.ListErr = l.File, l.FileErr
 
-	// With the URL of the node, the command knows which copy is its own.
+	// If the command has the node's server URL, it knows which copy belongs to the node.
 	var own []string
 	if file := f.Files[l.File.Path]; f.URL != "" {
 		own = filter(f.Copies(), func(path string) bool { return f.Files[path].List != nil })
@@ -92,7 +94,7 @@ func (f Facts) local(copies []string) Local {
 	return l
 }
 
-// newestCopy returns the newest of the files, or an error if they are of several clusters.
+// newestCopy returns the newest of the files, or an error if they belong to different clusters.
 func (f Facts) newestCopy(paths []string) (Choice, error) {
 	newest := slices.MaxFunc(paths, func(a, b string) int { return f.Files[a].Written.Compare(f.Files[b].Written) })
 	others := filter(paths, func(path string) bool { return OtherCluster(f.Files[path].List, f.Files[newest].List) })

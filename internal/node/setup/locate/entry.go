@@ -17,8 +17,8 @@ var ErrNoMatchingPeer = errors.New("kith: which peer is this node?")
 // isNamed reports whether a setting identifies the node's entry.
 func (id Identity) isNamed() bool { return id.Name != "" || id.PID != 0 }
 
-// matches returns the entries that may be this node's, and what they have in common with it: the
-// name or PID, else the advertised address, else the machine's host name, else its addresses.
+// matches returns the entries that may be this node's, and the criterion that matched. It tries the
+// name or PID, else the advertised address, else the machine's host name, else the machine's addresses.
 func (id Identity) matches(list *peers.Peers) (found []*peers.Peer, by string) {
 	if id.isNamed() {
 		i := slices.IndexFunc(list.Peers, func(p *peers.Peer) bool {
@@ -33,7 +33,7 @@ func (id Identity) matches(list *peers.Peers) (found []*peers.Peer, by string) {
 	if found = byHost(list, id.Advertise); len(found) > 0 {
 		return found, "the address of Config.Advertise"
 	}
-	if id.Hostname != "" { // or Local would ask the system
+	if id.Hostname != "" { // with an empty name, Local would ask the system
 		found = list.Local(id.Hostname)
 	}
 	if len(found) > 0 {
@@ -53,7 +53,7 @@ func (id Identity) entry(list *peers.Peers) *peers.Peer {
 	return nil
 }
 
-// namesake returns the peer that is called like the host, if nothing else matches this node.
+// namesake returns the peer that has the same name as the host, if nothing else matches this node.
 func (id Identity) namesake(list *peers.Peers) *peers.Peer {
 	if found, _ := id.matches(list); len(found) > 0 || id.isNamed() {
 		return nil
@@ -73,8 +73,8 @@ func (id Identity) MayBeListed(list *peers.Peers) bool {
 	return len(found) > 0 || id.namesake(list) != nil
 }
 
-// awaitsAddress reports whether the node would find its entry by an address, and the machine has only
-// those that exist before its network is configured.
+// awaitsAddress reports whether the node needs an address to find its entry, and the machine has only
+// the addresses that exist before its network is configured.
 func (id Identity) awaitsAddress() bool {
 	return !id.isNamed() && id.Advertise == "" && !slices.ContainsFunc(id.Addresses, netip.Addr.IsGlobalUnicast)
 }
@@ -120,8 +120,8 @@ func (id Identity) unlisted(d *Decision) error {
 	return fmt.Errorf("%w no peer %s; the list has: %s; %s", ErrNoMatchingPeer, strings.Join(wanted, " and "), describe(list.Peers), ifNew)
 }
 
-// sharedAddress returns why an address of another machine's entry probably matches this one too, "" if
-// the entries that were found look like nodes that share the machine.
+// sharedAddress returns the likely reason why another machine's entry also matches this machine. It
+// returns "" if the entries in found look like nodes that share the machine.
 func sharedAddress(list *peers.Peers, found []*peers.Peer) string {
 	notLoopback := func(p *peers.Peer) bool { return !p.IsLoopback() }
 	if i := slices.IndexFunc(found, (*peers.Peer).IsLoopback); i >= 0 && slices.ContainsFunc(list.Peers, notLoopback) {
@@ -137,8 +137,9 @@ func sharedAddress(list *peers.Peers, found []*peers.Peer) string {
 
 // chooseEntry sets d.Start and d.Self.
 //
-// If only the list that the cluster had last has this node, the node starts with that list. The
-// cluster may need its vote to agree on its removal, or d.List may be the list of another cluster.
+// If this node is missing from d.List but is in the cluster's last agreed list, it starts with the
+// agreed list. The cluster may need its vote to agree on its removal, or d.List may be the list of
+// another cluster.
 func (f Facts) chooseEntry(d *Decision) error {
 	var former Run
 	if d.Key.Err == nil {
@@ -181,8 +182,9 @@ func (f Facts) chooseEntry(d *Decision) error {
 	return f.unlisted(d)
 }
 
-// formerEntry returns the entry of the node's last run if another one matches only because it is on
-// loopback, which every machine has. That happens when the list is wrong about both. Otherwise it returns nil.
+// formerEntry returns the entry of the node's last run if a different entry matches only because it is
+// on loopback, which every machine has. That happens when both entries have wrong addresses. Otherwise
+// it returns nil.
 func (f Facts) formerEntry(list *peers.Peers, former Run) *peers.Peer {
 	found, by := f.matches(list)
 	own, err := list.Get(former.Name)

@@ -30,8 +30,8 @@ type Settings struct {
 	Observer    bool
 	WritePeers  bool
 	NoBootstrap bool
-	// Standalone is Config.Standalone. [Survey] adds $KITH_STANDALONE, and lets NoBootstrap and
-	// Observer win.
+	// Standalone is Config.Standalone. [Survey] also sets it from $KITH_STANDALONE, and clears it if
+	// NoBootstrap or Observer is set.
 	Standalone bool
 
 	// Joins reports that the node has the addresses of members.
@@ -51,7 +51,7 @@ type Identity struct {
 	AddressesErr error
 }
 
-// Facts are all that [Decide] knows. Copies share their maps and slices, which never change.
+// Facts are the only input of [Decide]. Copies share their maps and slices, which never change.
 type Facts struct {
 	Settings
 	WorkDir WorkDir
@@ -64,9 +64,9 @@ type Facts struct {
 	// Places is Standard, or Named alone. Last is Etc, or "" if Named is set.
 	Places []string
 	Last   string
-	// Default stands in for the file of a node that has only a server.
+	// Default is the path that is recorded as the peers file of a node that has only a server.
 	Default string
-	// Found is the first of Places that exists. If it is "", Missing says so.
+	// Found is the first of Places that exists. If it is "", Missing is the error.
 	Found   string
 	Missing error
 	// Files are the peers files and copies that exist, by path.
@@ -80,8 +80,8 @@ type Facts struct {
 	// Keys are the key files that exist beside Named, Standard and Etc, or that Runs record, by path.
 	Keys map[string]Key
 
-	// Parent has the state directories by default; ParentErr says why there is none, or why it
-	// cannot be read. ParentIsSet reports that a variable names it.
+	// Parent is the default parent of the state directories. ParentErr says why there is none, or why
+	// it cannot be read. ParentIsSet reports that an environment variable names it.
 	Parent      string
 	ParentErr   error
 	ParentIsSet bool
@@ -93,8 +93,8 @@ type Facts struct {
 	// Elsewhere are the state directories in default places that this node does not search.
 	Elsewhere []Run
 
-	// Served is the reply of the list server, and Joined that of a member. Each is nil until the
-	// caller has asked.
+	// Served is the reply of the list server, and Joined is the reply of a member. Each is nil until
+	// the caller has asked.
 	Served *Served
 	Joined *Joined
 
@@ -107,8 +107,9 @@ type Facts struct {
 // WorkDir is the working directory of the process, "" if that is unknown.
 type WorkDir string
 
-// abs returns the path as a state directory records it: relative paths of two projects may be equal.
-// It is filepath.Abs without I/O, and keeps a path that it cannot complete.
+// abs returns the absolute path, which state directories record because the relative paths of two
+// projects may be equal. It is filepath.Abs without I/O, and returns a path unchanged if it cannot
+// complete it.
 func (w WorkDir) abs(path string) string {
 	dir := string(w)
 	drive, ownDrive := filepath.VolumeName(path), filepath.VolumeName(dir) // "" except on Windows
@@ -127,13 +128,13 @@ func (w WorkDir) abs(path string) string {
 
 // File is a peers file, or a copy of a server's list.
 type File struct {
-	// List is nil unless the file is valid. Then Err says why not.
+	// List is nil if the file is invalid, and Err then says why.
 	List *peers.Peers
 	Err  error
-	// Refused reports that the file was not read: it is another user's, out of reach, or not a
-	// regular file. Alien reports that it was read, and has no peers at all.
+	// Refused reports that the file was not read: it is another user's, inaccessible, or not a regular
+	// file. Alien reports that the file was read, and has no peers.
 	Refused, Alien bool
-	// Written is zero if the file is out of reach.
+	// Written is zero if the file is inaccessible.
 	Written time.Time
 }
 
@@ -197,7 +198,7 @@ func (f Facts) searchedAlike(r Run) bool {
 	return agree(r.Record.Search, f.searchID()) && !conflict(f.Name, r.Name)
 }
 
-// isInUse reports whether a process has a state directory.
+// isInUse reports whether a process has locked a state directory.
 func (f Facts) isInUse(dir string) bool { return f.isLocked != nil && f.isLocked(dir) }
 
 // searchID identifies Places, which depend on the working directory and the home directory. It is ""
@@ -229,8 +230,9 @@ func (f Facts) origin() string {
 	return digest(u.Scheme + "://" + u.Host + u.Path)
 }
 
-// privateCopy returns the file for the list of a server that no other service uses, "" if there is
-// no place for it. An observer has no state to start from, so its copy outlasts a new signature.
+// privateCopy returns a path for the copy of the server's list that no other service uses, "" if there
+// is no place for it. An observer has no state to start from, so its path stays the same when the URL
+// gets a new signature.
 func (f Facts) privateCopy() string {
 	switch {
 	case f.Dir != "":
@@ -243,7 +245,7 @@ func (f Facts) privateCopy() string {
 	return filepath.Join(f.Parent, "peers-"+f.serverID()+".json")
 }
 
-// label returns the configured label of the cluster, else that of the list, else "".
+// label returns the configured label of the cluster, else the list's label, else "".
 func (f Facts) label(list *peers.Peers) string { return cmp.Or(f.Cluster, label(list)) }
 
 func label(list *peers.Peers) string {

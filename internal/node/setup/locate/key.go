@@ -57,9 +57,9 @@ func (f Facts) fileKey(path string) Key {
 	return system
 }
 
-// firstKey returns the key of the named peers file, or of the valid one at found, else the first key in
-// the directories of the search. It is zero if there is none. If the node has a list, firstKey skips
-// the keys beside files with another label.
+// firstKey returns the key of the named peers file, or of the file at found if that is valid. Otherwise
+// it returns the first key in the directories of the search, or zero if there is none. If the node has
+// a list, firstKey skips the keys beside files with another label.
 func (f Facts) firstKey(found string, list *peers.Peers) Key {
 	if f.Files[found].List == nil {
 		found = ""
@@ -91,8 +91,8 @@ func (f Facts) keyAt(path, reason string) Key {
 	return key
 }
 
-// checkKey returns an error if the search would silently change the key of the node that has made
-// this run: its peers would refuse it, or it would run without protection.
+// checkKey returns an error if the search would silently give the node another key than it had in run.
+// Its peers would then refuse it, or it would run without protection.
 func (f Facts) checkKey(d Decision, run Run) error {
 	path, former := f.WorkDir.abs(d.Key.Path), run.Record.KeyFile
 	if f.GivenKey != nil || path == former {
@@ -117,12 +117,12 @@ func (f Facts) checkKey(d Decision, run Run) error {
 	return nil
 }
 
-// isOtherKey reports whether the node is given other keys than the one with this fingerprint.
+// isOtherKey reports whether the node has configured keys, and none of them has this fingerprint.
 func (f Facts) isOtherKey(wanted string) bool {
 	return f.GivenKey != nil && !f.GivenKey.Key.IsZero() && wanted != "" && !hasFingerprint(f.GivenKey.Key, wanted)
 }
 
-// hasFingerprint reports whether the key, or the other one of a rotation, has this fingerprint.
+// hasFingerprint reports whether the key has this fingerprint. During a rotation, either key may match.
 func hasFingerprint(key clusterkey.Key, wanted string) bool {
 	return slices.ContainsFunc(key.All(), func(k clusterkey.Key) bool { return agree(fingerprint(k), wanted) })
 }

@@ -39,14 +39,15 @@ func (f Facts) chooseList() (d Decision, err error) {
 	return d, err
 }
 
-// wantsNoList reports whether a missing peers file was named to keep the node alone, as unit tests
-// do. A node that has run with that file has only lost its copy.
+// wantsNoList reports whether the program has named a missing peers file to make the node run alone, as
+// unit tests do. If a node has run with that file before, it has only lost its copy of the list.
 func (f Facts) wantsNoList() bool {
 	return f.anonymous && f.PeersPath != "" && f.Found == "" && !f.anyUsed(f.PeersPath)
 }
 
-// runsAloneBeside reports whether a node that may run alone ignores the file that the search has
-// found. It does if it is no member, and the file does not list it or is an invalid /etc/peers.json.
+// runsAloneBeside reports whether a node that may run alone ignores the file that the search has found.
+// It ignores the file if the node is not a member, and the file does not list it or is an invalid
+// /etc/peers.json.
 func (f Facts) runsAloneBeside(path string) bool {
 	list := f.Files[path].List
 	foreign := list != nil && !f.MayBeListed(list) || list == nil && path == f.Last
@@ -90,8 +91,8 @@ func (f Facts) found() Choice {
 	return Choice{f.Last, first}
 }
 
-// fromFile returns the list in a file. A member whose file is not usable takes the last valid
-// content, as it would if it had kept running.
+// fromFile returns the list in a file. If the file is unusable, a member uses the last valid list, as
+// it would if it had kept running.
 func (f Facts) fromFile(found Choice) (Decision, error) {
 	d, path := Decision{Source: FromFile, File: found}, found.Path
 
@@ -132,8 +133,8 @@ func (f Facts) fileError(path string, file File) error {
 	return fmt.Errorf("kith: %w", file.Err)
 }
 
-// withoutFile decides for a node that has neither a file nor a server. It runs alone only if it is
-// told to: replicas that lack their file must not each lead.
+// withoutFile decides for a node that has neither a file nor a server. The node runs alone only if it
+// is configured to: otherwise replicas that lack their file would each become a leader.
 func (f Facts) withoutFile() (Decision, error) {
 	joins := Decision{Source: FromMember, File: Choice{Reason: "there is none, and the node gets its list from a member"}}
 	if f.WritePeers && f.PeersPath != "" {
@@ -206,7 +207,8 @@ func (f Facts) standalone() (Decision, error) {
 func (f Facts) fromServer() (Decision, error) {
 	d, own := Decision{Source: FromServer}, f.listBeforeAnswer()
 
-	// A new node's key may be beside a file that it must not read.
+	// A new node's key may be beside the refused file, so the node must not start without reading that
+	// file.
 	if file := f.Files[f.Found]; file.Refused && own == nil && f.GivenKey == nil {
 		return Decision{}, f.fileError(f.Found, file)
 	}
@@ -231,8 +233,8 @@ func (f Facts) fromServer() (Decision, error) {
 	return d, nil
 }
 
-// Copies returns the files for the copy of the server's list. The node writes the first one that it
-// can. A file that the search has found is not among them, because it may be another service's.
+// Copies returns the paths for the copy of the server's list. The node uses the first one that it can
+// write. A file that the search has found is not among them, because it may be another service's.
 func (f Facts) Copies() (paths []string) {
 	if f.Named != "" && !f.Files[f.Named].Refused {
 		paths = append(paths, f.Named)
@@ -243,8 +245,8 @@ func (f Facts) Copies() (paths []string) {
 	return paths
 }
 
-// StandIns returns the files from which the node reads its list until the server answers. These are
-// its copies, unless only the file that the search has found can serve.
+// StandIns returns the files from which the node reads its list until the server answers. These are its
+// copies, unless only the file that the search has found is usable.
 func (f Facts) StandIns() []string {
 	found := f.found().Path
 	list, own := f.Files[found].List, f.listBeforeAnswer()

@@ -23,8 +23,8 @@ type restore struct {
 	base peerlist.Base // has the backup's list, once the restore has written that
 }
 
-// checkRestores returns an error if the node of a complete decision would pass over a restore. It
-// blocks for the disk.
+// checkRestores returns an error if a node that starts with the complete decision d would ignore a
+// restore. It blocks on disk I/O.
 func (f Facts) checkRestores(d *Decision, files disk.FS) error {
 	if d.Dir.Path == "" {
 		return nil
@@ -32,7 +32,7 @@ func (f Facts) checkRestores(d *Decision, files disk.FS) error {
 
 	own := recovery.Inspect(files, d.Dir.Path)
 	if own.Kind == recovery.Restored && own.IsFor(d.Owner.Name) && f.Dir == "" {
-		base, _ := peerlist.LoadBase(files, own.Dir) // without a list, only the place counts
+		base, _ := peerlist.LoadBase(files, own.Dir) // without a list, only the location identifies the restore
 		if len(d.Start.Peers) == 1 && len(base.Read.Sorted()) > 1 && !f.isOfCluster(restore{own, base}, *d) {
 			return fmt.Errorf("kith: state directory: %w: %s has the restore of a larger cluster with another label or port: "+
 				"to use it, set Config.Dir (--dir %s); otherwise give this node another directory or label", ErrUnclear, own.Dir, phrase.Word(own.Dir))
@@ -90,22 +90,24 @@ func (f Facts) stateRoot() string { return cmp.Or(f.WorkDir.abs(f.Dir), f.Parent
 
 func (f Facts) findRestores(files disk.FS, name string) (all []restore) {
 	for _, c := range recovery.Find(files, f.stateRoot(), name) {
-		base, _ := peerlist.LoadBase(files, c.BaseDir(files)) // without a list, only the place counts
+		base, _ := peerlist.LoadBase(files, c.BaseDir(files)) // without a list, only the location identifies the restore
 		all = append(all, restore{c, base})
 	}
 	return all
 }
 
-// isInOwnPlace reports whether the place of a restore shows that it is for this node, whose
-// directory is own. Elsewhere it may be for another service whose node has the same name.
+// isInOwnPlace reports whether the location of a restore shows that it is for this node. own is the
+// node's state directory. A restore in another location may be for another service whose node has the
+// same name.
 func (f Facts) isInOwnPlace(r restore, own, name string) bool {
 	return slices.Contains([]string{own, filepath.Dir(own), f.stateRoot(), filepath.Join(f.stateRoot(), name)}, r.Dir)
 }
 
-// isOfCluster reports whether the list of a restore has the label of the node's list, and no other
-// port for the node.
+// isOfCluster reports whether the list of a restore has the same label as the node's list, and does not
+// give the node another control port.
 func (f Facts) isOfCluster(r restore, d Decision) bool {
-	// No backup has a label that comes from a setting. Only CLUSTER/NAME shows that one.
+	// A backup does not record a label that comes from a setting. Only the path CLUSTER/NAME shows such
+	// a label.
 	if cluster := filepath.Dir(r.Dir); d.Owner.Record.LabelSet && cluster != f.stateRoot() && filepath.Base(cluster) != component(d.Owner.Cluster) {
 		return false
 	}

@@ -22,7 +22,8 @@ var ErrUnclear = errors.New("cannot identify this node's state directory")
 // ErrOtherCluster means that the configured directory belongs to a node of another cluster.
 var ErrOtherCluster = errors.New("it belongs to another cluster")
 
-// LeftBehind is state that may be this node's, although the operator seems to want another one.
+// LeftBehind is state that may be this node's, although the operator seems to want the node to use
+// other state.
 type LeftBehind struct {
 	// Dir is its directory, "" if there is none.
 	Dir string
@@ -30,7 +31,7 @@ type LeftBehind struct {
 	Deliberate bool
 }
 
-// Exists reports whether the state is still there. It blocks for the disk.
+// Exists reports whether the state is still there. It blocks on disk I/O.
 func (l LeftBehind) Exists() bool { return l.Dir != "" && exists(l.Dir) }
 
 // chooseDir sets d.Dir, d.DirErr and d.LeftBehind for d.Owner.
@@ -59,7 +60,7 @@ func (f Facts) chooseDir(d *Decision) {
 		return
 	}
 
-	// A developer's projects take turns on a port of the loopback interface.
+	// A developer may run several projects, one at a time, on the same loopback port.
 	isReplaced := func(r Run) bool { return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key) }
 	mayBeOwn := func(r Run) bool {
 		return !isLoopback(self) || !isReplaced(r) && (r.FileGone || agree(r.Peers, self.Peers) || agree(r.Key, self.Key))
@@ -155,13 +156,13 @@ func (f Facts) checkDir(d Decision) error {
 
 // unclear returns the error about state that may be this node's, with the command for each choice.
 func (f Facts) unclear(r Run, self statedir.Node, doubt string) error {
-	// A node takes a directory without an owner at its default path.
+	// A node adopts a directory at its default path if the directory has no owner.
 	adopt := "rm " + phrase.Operands(filepath.Join(r.Dir, statedir.OwnerFile))
 	if own := f.freeDir(self); r.Dir != f.defaultDir(self) {
 		adopt += fmt.Sprintf(" && mkdir -p %s && mv %s", phrase.Operands(filepath.Dir(own)), phrase.Operands(r.Dir, own))
 	}
 
-	// Directly in a parent, a directory counts only if it is called after its node.
+	// A directory directly in the parent counts only if it is named after its node.
 	aside := r.Dir + ".old"
 	if r.Nested {
 		aside = filepath.Dir(r.Dir) + "." + filepath.Base(aside)
@@ -176,7 +177,7 @@ func (f Facts) unclear(r Run, self statedir.Node, doubt string) error {
 		ErrUnclear, r.Dir, r.Name, r.Address, doubt, phrase.Word(r.Dir), adopt, phrase.Operands(r.Dir, aside), both)
 }
 
-// differences says why a run does not seem to be of this node's cluster.
+// differences says why a run does not seem to belong to this node's cluster.
 func differences(r Run, self statedir.Node) string {
 	var parts []string
 	if r.Cluster != self.Cluster {
@@ -204,9 +205,9 @@ func differences(r Run, self statedir.Node) string {
 
 // ownDir returns self's directory in f.Parent, without a path if there is none.
 //
-// The nodes of a machine choose independently and in any order, and must not choose the same
-// directory. So names decide if the peers list has the names of all owners. Otherwise peers were
-// renamed, possibly to former names of others, and addresses decide.
+// The nodes of a machine choose independently and in any order, and must not choose the same directory.
+// So directories are matched by name if the peers list has the names of all their owners. Otherwise
+// peers were renamed, possibly to former names of other peers, and directories are matched by address.
 func (f Facts) ownDir(self statedir.Node, list *peers.Peers) (Choice, error) {
 	ours := filter(f.Runs, func(r Run) bool { return sameCluster(r.Node, self) })
 	named := slices.ContainsFunc(ours, func(r Run) bool { return r.Name == self.Name })
@@ -222,7 +223,7 @@ func (f Facts) ownDir(self statedir.Node, list *peers.Peers) (Choice, error) {
 	}
 
 	var byName, byAddress string
-	var orphans []Run // of members that no peer of the list continues
+	var orphans []Run // runs of members whose name and address are both gone from the list
 	renamed, seen := false, make(map[string]bool)
 	for _, r := range ours {
 		sameName, sameAddress := r.Name == self.Name, r.Address == self.Address
