@@ -33,27 +33,31 @@ type Config struct {
 	// Name is one of Peers.
 	Name  string
 	Peers []Peer
-	// Override names the voters that must be present if an operator does without the others: a majority at
-	// least, and the same on all of them. The package documentation describes the risk.
+	// Override names the voters that must be present if an operator forms the cluster without the other
+	// voters. It must name at least a majority, and be the same on all named voters. The package
+	// documentation describes the risk.
 	Override []string
-	// Join means that a cluster exists, NoBootstrap that one may. With either, this node forms none.
+	// Join means that a cluster exists, and NoBootstrap that one may exist. With either, this node
+	// forms no cluster.
 	Join, NoBootstrap bool
 	// NeverAlone forbids forming a cluster while Peers has no other node.
 	NeverAlone bool
 	// Joined is the ID of the cluster that has accepted this node's request to join, "" if none has.
 	Joined string
-	// Listen is how long after New this node helps to form no cluster, so that the members of an existing one can dial it.
+	// Listen is how long after New this node refuses to help form a cluster, so that the members of an
+	// existing cluster have time to dial it.
 	Listen time.Duration
 	// Late extends Listen. It may be nil.
 	Late *late.Meter
-	// View returns this node's view. It must not block. With nil, it keeps no History.
+	// View returns this node's view. It must not block. If View is nil, the node keeps no History.
 	View func() View
 	// Contacts returns the Named and Known nodes that may be members, the Named ones first, and the
 	// nodes at the addresses to join that belong to no cluster. It is called in each round, and may
 	// block until ctx ends. Nil means none.
 	Contacts func(ctx context.Context) (members []Contact, empty []Entry)
-	// Enlist is called when the cluster's peers list does not have this node. It may ask the named member
-	// to add it, and returns whether it did so, and why that failed. Nil means never.
+	// Enlist is called when the cluster's peers list does not have this node. It may ask the member via
+	// to add the node. It returns whether it asked, and the error if that failed. With nil, the node
+	// never asks.
 	Enlist func(ctx context.Context, via Contact) (asked bool, err error)
 	// Now is the wall clock; nil means time.Now.
 	Now func() time.Time
@@ -79,7 +83,8 @@ type Bootstrapper struct {
 	cfg Config
 	log *slog.Logger
 
-	// writing is a mutex, held while the identity is decided on and saved. It contains a token while unlocked.
+	// writing is a mutex, held while the identity is chosen and saved. It contains a token while
+	// unlocked.
 	writing chan struct{}
 	// news contains a token if something has changed that makes another round worthwhile.
 	news chan struct{}
@@ -89,11 +94,11 @@ type Bootstrapper struct {
 	id      Identity
 	err     error             // the disk failed: final, unless Forget is called
 	diskErr error             // temporary: why the identity could not be saved, such as a full disk
-	reports map[string]report // the latest of each listed peer
+	reports map[string]report // the latest report of each listed peer
 	rounds  int
 	state   State             // after the latest decision
 	logged  string            // the state that was logged last
-	logTime time.Time         // and when
+	logTime time.Time         // when it was logged
 	foreign map[string]string // cluster IDs of the listed peers that belong to other clusters
 
 	evidence evidence
@@ -102,9 +107,9 @@ type Bootstrapper struct {
 	rivals   map[string]string // see rivalry; never changed in place
 }
 
-// New loads the identity of this node, or creates one. It blocks for the disk. It fails if the peers list or
-// the override is invalid, and if the disk fails. If the state directory is damaged, the node can only return to an
-// existing cluster, as after Forget with a *DamageError.
+// New loads the identity of this node, or creates one. It blocks on disk I/O. It fails if the peers
+// list or the override is invalid, and if the disk fails. If the state directory is damaged, the node
+// can only return to an existing cluster, as after Forget with a *DamageError.
 func New(cfg Config) (*Bootstrapper, error) {
 	b := &Bootstrapper{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)), plan: newPlan(cfg.Peers, cfg.Override),
@@ -150,13 +155,13 @@ func (b *Bootstrapper) load() error {
 }
 
 const (
-	// minPause and maxPause bound the time between two rounds. Nodes with news send requests, and so start
-	// rounds of the others: the pause matters only if messages are lost.
+	// minPause and maxPause bound the time between two rounds. A node whose state changes sends
+	// requests, which start rounds on the other nodes. So the pause matters only if messages are lost.
 	minPause = 250 * time.Millisecond
 	maxPause = time.Second
 	// notMemberPause is maxPause for nodes that the cluster's peers list does not have.
 	notMemberPause = 3 * time.Second
-	// minGap limits the rate of rounds that news start.
+	// minGap is the minimum time between two rounds when a signal on news ends the pause.
 	minGap = 20 * time.Millisecond
 )
 
@@ -164,7 +169,7 @@ const (
 // is on disk. It returns at once for a node that is a member already. Otherwise it blocks until ctx ends; State
 // reports what it waits for. It must be called once, and again after each Forget.
 //
-// It fails with the error of a failed disk, and the cause of ctx.
+// It returns an error if the disk has failed, and the cause of ctx if ctx ends.
 func (b *Bootstrapper) Run(ctx context.Context) (Identity, error) {
 	if left := time.Until(b.snapshot().evidence.listenUntil); left > 0 {
 		defer b.cfg.Late.AfterFunc(left, late.Handshake, b.wake)()
@@ -203,9 +208,10 @@ func (b *Bootstrapper) Run(ctx context.Context) (Identity, error) {
 	}
 }
 
-// Forget is for a member that cannot use its state any more, because of cause, and has stopped. The next Run asks a
-// member to admit it with a new state directory, and so as a new member (S3). Only then is the old state set aside: no
-// majority needs it. It blocks for the disk, until ctx ends at the latest.
+// Forget is called when a member has stopped because it can no longer use its state; cause says why.
+// The next Run asks a member to admit this node with a new state directory, and so as a new member
+// (S3). The old state is set aside only after that admission, which proves that no majority needs it.
+// Forget blocks on disk I/O, until ctx ends at the latest.
 func (b *Bootstrapper) Forget(ctx context.Context, cause error) {
 	select {
 	case <-b.writing:
@@ -218,15 +224,15 @@ func (b *Bootstrapper) Forget(ctx context.Context, cause error) {
 	b.id, b.err, b.state = b.id.forget(b.cfg.Name, cause), nil, State{}
 }
 
-// Renamed reports whether this node is a member and had another name when it last ran. Its state directory may
-// then be a copy of that of a running node: before this node starts, make sure that no other one runs as the same
-// member (S3), and call Confirm.
+// Renamed reports whether this node is a member and had another name when it last ran. Its state
+// directory may then be a copy of a running node's directory. Before this node starts, make sure that
+// no other node runs as the same member (S3), and call Confirm.
 func (b *Bootstrapper) Renamed() bool {
 	id := b.Identity()
 	return id.isMember() && b.cfg.Name != cmp.Or(id.Called, id.Name)
 }
 
-// Confirm saves the present name of this node. It blocks for the disk.
+// Confirm saves the present name of this node. It blocks on disk I/O.
 func (b *Bootstrapper) Confirm(ctx context.Context) error {
 	_, err := b.update(ctx, func(id Identity, _ plan) (Identity, bool) {
 		id.Called = b.cfg.Name
@@ -297,7 +303,7 @@ func (b *Bootstrapper) update(ctx context.Context, decide func(Identity, plan) (
 	case disk.IsTemporary(err):
 		b.diskErr = err // no other node knows next, so it has no effect, whether it is on disk or not
 		return false, err
-	default: // it may contain either identity
+	default: // the disk may hold either identity
 		b.err = fmt.Errorf("bootstrap: the state directory failed: %w", err)
 		if id.lost != nil {
 			b.err = withLoss(id.lost, b.err)
@@ -307,7 +313,8 @@ func (b *Bootstrapper) update(ctx context.Context, decide func(Identity, plan) (
 	return err == nil, b.err
 }
 
-// save replaces the identity on disk, and sets the state of a node aside that has lost it.
+// save replaces the identity on disk. If the node has lost its state, save first sets the old state
+// aside.
 func (b *Bootstrapper) save(old, next Identity) error {
 	if old.lost == nil {
 		return b.cfg.Store.Save(next)

@@ -11,9 +11,9 @@ type Entry struct {
 	Addr string `json:"addr"` // HOST:PORT
 }
 
-// History has the entries that a cluster's peers list had earlier. With it, an empty node
-// distinguishes an outdated list of its own cluster from the list of another one. Members pass it
-// on to the nodes that they admit. It is never changed in place.
+// History lets an empty node distinguish an outdated list of its own cluster from the list of another
+// cluster. It has the former entries of a cluster's peers list. Members pass it on to the nodes that
+// they admit. It is never changed in place.
 type History struct {
 	// Former are the entries that were removed or changed, the oldest first.
 	Former []Entry `json:"former,omitempty"`
@@ -25,8 +25,8 @@ type History struct {
 // maxFormer bounds History.Former.
 const maxFormer = 256
 
-// with returns h and the entries that are in before and not in after. It returns h itself, which
-// may be nil, if that adds nothing.
+// with returns h plus the entries that are in before and not in after. It returns h itself, which may
+// be nil, if that adds nothing.
 func (h *History) with(before, after []Entry) *History {
 	var next History
 	if h != nil {
@@ -49,11 +49,12 @@ func (h *History) with(before, after []Entry) *History {
 	return &next
 }
 
-// View is what a node knows beside its identity.
+// View is what a node knows in addition to its identity.
 type View struct {
 	// Listed is its current peers list.
 	Listed []Entry `json:"listed,omitempty"`
-	// Observes is the cluster ID of an observer, and HasLeader whether that follows a leader.
+	// Observes is the ID of the cluster that an observer follows. HasLeader reports whether the
+	// observer has a leader.
 	Observes  string `json:"observes,omitempty"`
 	HasLeader bool   `json:"has_leader,omitempty"`
 	// Leaderless means that a member follows no leader. A member of release 0.12.0 does not report
@@ -76,9 +77,9 @@ func (b *Bootstrapper) view() View {
 	return b.cfg.View()
 }
 
-// ListChanged adds the entries that the cluster has dropped from its list to the history of a
-// member. It blocks for the disk, until ctx ends at the latest. A failure is only logged: the next
-// change saves the history again.
+// ListChanged adds the entries that the cluster has dropped from its list to the history of a member.
+// It blocks on disk I/O, until ctx ends at the latest. A failure is only logged: the next change saves
+// the history again.
 func (b *Bootstrapper) ListChanged(ctx context.Context, before, after []Entry) {
 	select {
 	case <-b.writing:

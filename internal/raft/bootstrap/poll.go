@@ -51,10 +51,10 @@ func (b *Bootstrapper) snapshot() round {
 	return r
 }
 
-// newRound polls the nodes that matter for a decision. last is the round before it.
+// newRound polls the nodes that matter for a decision. last is the previous round.
 func (b *Bootstrapper) newRound(ctx context.Context, last round) round {
 	r := b.snapshot()
-	b.saveSeen(ctx, r.find().seen) // what the dials prove, since polling can take seconds
+	b.saveSeen(ctx, r.find().seen) // save what the dials prove now, because polling can take seconds
 
 	var contacts []Contact
 	if b.cfg.Store != nil { // a node in memory can join no cluster
@@ -89,8 +89,9 @@ func (r *round) contactsAndRivals(members []Contact, empty []Entry) []Contact {
 	return members
 }
 
-// worthAsking returns the contacts and callers to ask, and the listed peers that have their names.
-// Each silent one delays the round, so some are asked only if the last round has needed them.
+// worthAsking returns the contacts and callers to ask, and the listed peers with the same names. Each
+// node that does not answer delays the round, so some are asked only if the previous round has needed
+// them.
 func (r round) worthAsking(contacts []Contact, last round) []Contact {
 	hadMember := slices.ContainsFunc(last.answers(), func(a Event) bool { return a.report.Record != nil })
 	for _, d := range r.evidence.dials {
@@ -115,12 +116,12 @@ func (r round) worthAsking(contacts []Contact, last round) []Contact {
 	return all
 }
 
-// conclude decides with the latest evidence, and keeps what the next round needs. It blocks for the
-// disk, until ctx ends at the latest.
+// conclude decides with the latest evidence, and keeps what the next round needs. It blocks on disk
+// I/O, until ctx ends at the latest.
 func (b *Bootstrapper) conclude(ctx context.Context, r *round) decision {
 	b.mu.Lock()
 	r.now, r.evidence = time.Now(), b.evidence.clone()
-	r.id = b.id // another node may have received a promise meanwhile
+	r.id = b.id // this node may have given a promise in the meantime
 	b.mu.Unlock()
 
 	d := r.decide()
@@ -152,8 +153,9 @@ func (b *Bootstrapper) saveSeen(ctx context.Context, clusterID string) {
 	})
 }
 
-// toPoll returns all voters of the plan, or of the record that this node has promised; some nodes that are known to be
-// members; and one learner, another one in each round, since any peer may be a member. mu is held.
+// toPoll returns the names of the nodes to poll. These are all voters of the plan, or of the record
+// that this node has promised, and some nodes that are known to be members. Without a promise, it adds
+// a different learner in each round, since any peer may be a member. mu is held.
 func (b *Bootstrapper) toPoll(round int) []string {
 	names := make(map[string]bool)
 	if b.id.Promise != nil {
@@ -280,7 +282,8 @@ func (b *Bootstrapper) fullReport() report {
 	return rep
 }
 
-// excuse returns why the configuration lets this node form no cluster, "" if it may. mu is held.
+// excuse returns why the configuration forbids this node to form a cluster, "" if it does not. mu is
+// held.
 func (b *Bootstrapper) excuse() excuse {
 	switch {
 	case b.cfg.Join:

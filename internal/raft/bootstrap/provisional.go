@@ -6,9 +6,10 @@ import (
 )
 
 // An operator who restores a backup must empty the other nodes. If some keep their state, or each is
-// restored, two clusters run under one list. The restored one cannot tell which of them is wanted, so
-// it is provisional: it yields until most entries of its list have joined it (S19). No other cluster
-// ever yields to it, so neither a wrong file nor a copy can stop the original.
+// restored, two clusters run with one list. The restored cluster cannot know which of them the operator
+// wants, so it is provisional: it yields to an older cluster until most entries of its list have joined
+// it (S19). A cluster that is not provisional never yields to it, so neither a wrong file nor a copy
+// can stop the original.
 
 // Older is a member of a cluster to which a provisional one yields.
 type Older struct {
@@ -16,9 +17,9 @@ type Older struct {
 	ClusterID string
 }
 
-// FindOlder asks the entries of a provisional member's own list. It returns one that follows a leader
-// in an older cluster, and false if none does. It blocks for the answers, normally for two seconds at
-// most, or until ctx ends.
+// FindOlder polls the entries of a provisional member's own list. It returns a node that follows a
+// leader in an older cluster, and false if there is none. It blocks for the answers, normally for two
+// seconds at most, or until ctx ends.
 func (b *Bootstrapper) FindOlder(ctx context.Context, list []Entry) (Older, bool) {
 	requests := make(map[Contact]message)
 	for _, e := range list {
@@ -49,7 +50,7 @@ func (r report) yieldsTo(other report) bool {
 	return !leaderless && !other.Volatile && (older || !other.Provisional)
 }
 
-// Establish records that this member's cluster is no longer provisional. It blocks for the disk, until
+// Establish records that this member's cluster is no longer provisional. It blocks on disk I/O, until
 // ctx ends at the latest.
 func (b *Bootstrapper) Establish(ctx context.Context) error {
 	_, err := b.update(ctx, func(id Identity, _ plan) (Identity, bool) {

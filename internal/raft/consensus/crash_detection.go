@@ -36,7 +36,7 @@ func (m *member) disconnected(id uint64, err error) {
 	}
 }
 
-// connectionLost is called when the connection to a node has ended, or the one from it.
+// connectionLost is called when a connection to or from a node has ended.
 func (m *member) connectionLost(id uint64, err error) {
 	p := m.other(id)
 	if p == nil || p.pipes.Load() == nil && p.contact.Addr == "" {
@@ -148,7 +148,7 @@ func (h crashHost) Refuted(id uint64) {
 		Text:  "sessions of crashed nodes now end by time-out",
 		Cause: m.machine.NodeName(id) + " was reported as crashed and is alive: something refuses connections in its name",
 	})
-	// If it fails, the next wrong report leads here again.
+	// If the proposal fails, the next false crash report causes another attempt.
 	m.wg.Go(func() { _ = m.setRefusalsForged(m.ctx, true) })
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// This file gives package election its facts, and carries out what it decides.
+// This file gathers the facts for package election, and carries out its decisions.
 
 func (m *member) electionFacts() election.Facts {
 	f := election.Facts{Term: m.term, ShortestTTL: m.lastingTTL}
@@ -66,7 +66,7 @@ func (l *leader) mayTick() bool {
 	return l.patience.Tick(q, l.now)
 }
 
-// noteMessage takes a message of another member before raft does.
+// noteMessage inspects a message from another member before raft processes it.
 func (l *leader) noteMessage(msg *pb.Message) {
 	switch kind := msg.GetType(); {
 	case kind == pb.MsgPreVote:
@@ -103,9 +103,9 @@ func (m *member) memberCrashed(id uint64, why string) {
 	m.runPlan(m.campaign.InTurn(m.standing(), m.electorate(), id))
 }
 
-// campaignAtStart spares a cluster that starts the election timeout. It is called for each new
-// connection, and does nothing once this node has seen a leader or another election. Voters that
-// have a leader ignore the campaign.
+// campaignAtStart lets a starting cluster elect a leader without waiting for the election timeout. It
+// is called for each new connection, and does nothing once this node has seen a leader or another
+// election. Voters that have a leader ignore the campaign.
 func (m *member) campaignAtStart() {
 	if m.hadLeader.Load() || m.node.BasicStatus().GetTerm() != m.termAtStart {
 		return
@@ -117,7 +117,8 @@ func (m *member) campaignAtStart() {
 	}
 }
 
-// meetRival takes a request for a vote or a pre-vote.
+// meetRival inspects a request for a vote or a pre-vote, and handles a campaign that competes with this
+// node's.
 func (m *member) meetRival(request *pb.Message) {
 	s := m.node.BasicStatus()
 	crossed := request.GetType() == pb.MsgPreVote && s.RaftState == raft.StatePreCandidate && request.GetTerm() == s.GetTerm()+1
@@ -139,8 +140,9 @@ func (m *member) candidates(request *pb.Message) (self, rival election.Candidate
 	return self, election.Candidate{ID: request.GetFrom(), LastTerm: request.GetLogTerm(), LastIndex: request.GetIndex()}
 }
 
-// joinElection lets raft grant a vote, which it would withhold while it hears a leader. The candidate has
-// won the pre-vote, and deposes that leader as soon as they meet (S15).
+// joinElection lets raft grant a vote, which raft would withhold while it hears from a leader. The
+// candidate has already won the pre-vote, so it will depose that leader as soon as they exchange a
+// message (S15).
 func (m *member) joinElection(request *pb.Message) {
 	self, rival := m.candidates(request)
 	if request.GetTerm() > m.node.BasicStatus().GetTerm() && m.votes(rival.ID) && rival.CompareLog(self) >= 0 {
@@ -165,7 +167,7 @@ func (m *member) standing() election.Standing {
 	}
 }
 
-// runPlan carries out a plan for early campaigns, in place of the former one.
+// runPlan carries out a plan for early campaigns, and cancels the previous plan.
 func (m *member) runPlan(plan election.Plan) {
 	if m.campaignDue != nil {
 		m.campaignDue.Stop()
@@ -194,8 +196,9 @@ func (m *member) runPlan(plan election.Plan) {
 	m.campaignDue = timer
 }
 
-// abstains reports whether this voter keeps its pre-votes back. Its small packets arrive, and the
-// entries that it could not commit make its log the longest: it would win, and fail again.
+// abstains reports whether this voter holds back its requests for pre-votes, because the network loses
+// its large packets. Its small packets still arrive, and the entries that it could not commit make its
+// log the longest. So it would win the election, and fail again as leader.
 func (m *member) abstains() bool {
 	if m.lead != raft.None || m.links.Leaderless() > timeouts.Abstention || m.links.DescribeBlocked() == "" {
 		return false

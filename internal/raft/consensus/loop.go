@@ -172,7 +172,7 @@ func (m *member) step(msg *pb.Message) {
 	}
 
 	if t := msg.GetType(); m.hung && (t == pb.MsgHeartbeat || t == pb.MsgReadIndex || t == pb.MsgPreVote) {
-		return // their senders repeat them
+		return // the senders retry these messages
 	}
 
 	m.links.Heard(from.link)
@@ -263,7 +263,7 @@ func (m *member) stepRaft(msg *pb.Message) {
 	m.takeCommitHint(msg)
 }
 
-// handle takes raft's changes into the store, and sends or queues its messages.
+// handle applies raft's changes to the store, and sends or queues raft's messages.
 func (m *member) handle(rd raft.Ready) error {
 	m.followLeader(rd)
 	m.limits.update(m.term, m.lead, m.store.LastIndex(), rd)

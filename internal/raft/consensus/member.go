@@ -28,8 +28,8 @@ const (
 	maxInflightAppends  = 256      // to one follower, not acknowledged
 )
 
-// member is a replica that takes part in Raft, as a voter or a learner. Apart from the fields in
-// the first group it belongs to the Raft loop.
+// member is a replica that takes part in Raft, as a voter or a learner. Only the Raft loop uses its
+// fields, except for those in the first group.
 type member struct {
 	*core
 	*roster
@@ -84,7 +84,7 @@ type member struct {
 	lostClaims lostClaims
 	history    history
 	served     servedObservers
-	// memberList is that of the last Status, nil if it is outdated.
+	// memberList is the list of members in the last Status, nil if it is outdated.
 	memberList []MemberStatus
 	// undetectable is Status.UndetectableCrashes. It is replaced, never modified once it is published.
 	undetectable map[string]string
@@ -192,7 +192,7 @@ func (m *member) startRaft() (err error) {
 			err = fmt.Errorf("%w: %v", outcome.ErrStateLost, p)
 		}
 	}()
-	readOnly := raft.ReadOnlySafe // leases returned stale reads around paused leaders (S10)
+	readOnly := raft.ReadOnlySafe // with leases, a paused leader can serve stale reads (S10)
 	if mutation.Bug(mutation.LeaseRead) {
 		readOnly = raft.ReadOnlyLeaseBased
 	}

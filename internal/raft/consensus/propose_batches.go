@@ -38,7 +38,7 @@ func (m *member) proposeBatches(received [][]byte) {
 // and proposes the entries that are due.
 func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 	for _, b := range received {
-		if l.queue.hasRoom(b) { // otherwise its node sends it again
+		if l.queue.hasRoom(b) { // otherwise the sender retries the batch
 			l.queue.push(b)
 		}
 	}

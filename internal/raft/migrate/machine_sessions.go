@@ -39,7 +39,7 @@ type queue struct {
 	slots []*statepb.Slot
 }
 
-// holding returns how many slots hold. They are at the head.
+// holding returns how many slots hold the lock or lead the group. They are at the head of the queue.
 func (q *queue) holding() int {
 	if q.limit == 0 {
 		return len(q.slots)

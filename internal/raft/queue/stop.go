@@ -34,8 +34,8 @@ func (m *Manager) BeginStop(handled <-chan struct{}) Holders {
 	return slices.DeleteFunc(m.slots(), func(s *Slot) bool { return !s.hasFunction() })
 }
 
-// AwaitHandlers blocks during an orderly stop until the node's handlers have finished, or their time
-// is over. They may be working on behalf of a function that has returned.
+// AwaitHandlers blocks during an orderly stop until the node's handlers have finished, or their time is
+// over. The handlers may be working on behalf of a function that has returned.
 func (s *Slot) AwaitHandlers() {
 	if handled := s.manager.stop.handled.Load(); handled != nil {
 		<-*handled

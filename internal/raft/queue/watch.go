@@ -66,7 +66,7 @@ type watch struct {
 	// slots are indexed by token. Several managers have the same slot if they use the same session.
 	slots    map[uint64][]*Slot
 	unsure   []uint64    // tokens of the slots that the next look must find, even without a change
-	revision uint64      // of the queue at the last look; 0 if it had no slots
+	revision uint64      // the queue's revision at the last look; 0 if it had no slots
 	holding  int         // at the last look
 	awaited  map[int]int // the number of calls of Await that block, by their n
 	looks    uint64

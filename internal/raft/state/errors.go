@@ -37,7 +37,7 @@ func (e *UnknownCommandError) Unwrap() error { return e.Err }
 
 // CorruptError means that a stream is not a complete, valid snapshot.
 type CorruptError struct {
-	Offset int64 // in bytes, of the part in question
+	Offset int64 // the position of the damaged part, in bytes
 	Err    error
 }
 

@@ -3,7 +3,8 @@
 // Each directory holds a file that describes the node that used it last. Package locate uses these
 // files to decide which directory belongs to a node.
 //
-// New directories are CLUSTER/NAME below a parent. Those of release 0.2.0 are NAME, and stay there.
+// New directories are CLUSTER/NAME below a parent. Directories from release 0.2.0 are NAME, and are not
+// moved.
 package statedir
 
 import (
@@ -21,7 +22,7 @@ import (
 // OwnerFile, in a state directory, has the Node that used it last.
 const OwnerFile = "node.json"
 
-// maxOwner limits how much of it is read.
+// maxOwner limits how many bytes of OwnerFile are read.
 const maxOwner = 64 << 10
 
 // Node identifies a node.
@@ -39,14 +40,15 @@ type Node struct {
 	// Named means that the node was started with a name or a PID.
 	Named bool `json:"named,omitempty"`
 
-	// Home is the name of a directory that is called after a former name of the node. [Claim] sets it.
+	// Home is the directory's name if the directory is named after a former name of the node. [Claim]
+	// sets it.
 	Home string `json:"home,omitempty"`
 
 	// Record says how the node has found its files. It is missing in files from before 0.8.0.
 	Record Record `json:"record,omitzero"`
 }
 
-// Record has the answers of a start that the next one cannot derive. Its paths are absolute.
+// Record saves the results of a start that the next start cannot derive. Its paths are absolute.
 type Record struct {
 	// Named means that a setting has named the peers file. Otherwise Search identifies the
 	// places where the node has looked for it.
@@ -65,7 +67,8 @@ type Record struct {
 // IsZero reports whether there is no record.
 func (r Record) IsZero() bool { return r == Record{} }
 
-// isHome reports whether dir is called after the node, as opposed to a directory that was moved away.
+// isHome reports whether dir is named after the node. A directory that an operator has moved aside is
+// not.
 func (n Node) isHome(dir string) bool {
 	name := filepath.Base(dir)
 	return name == n.Name || name == n.Home
@@ -79,9 +82,10 @@ type Dir struct {
 	Nested bool
 }
 
-// Scan returns the directories of nodes below parent. One that is directly in parent counts only if
-// it can be from release 0.2.0: operators also move and copy directories there. unowned are the
-// directories in parent that have the identity of a node but no owner, as that release left them.
+// Scan returns the directories of nodes below parent. A directory that is directly in parent counts
+// only if it can be from release 0.2.0, because operators also move and copy directories there. unowned
+// are the directories in parent that have the identity of a node but no owner, as that release left
+// them.
 func Scan(fs disk.FS, parent string) (all []Dir, unowned []string, err error) {
 	clusters, err := list(fs, parent)
 	if err != nil {

@@ -24,21 +24,21 @@ import (
 )
 
 // Survey reads the environment, the peers files, the keys, and the state directories in files. It
-// changes nothing, and blocks for the disk. What it cannot read is among the facts.
+// changes nothing, and blocks on disk I/O. It records read errors in the facts.
 func Survey(s Settings, files disk.FS) Facts { return survey(s, files, true) }
 
-// survey is Survey if a node starts. Otherwise it leaves alone the keys in pipes, which can be read
+// survey implements Survey. Unless starts is set, it does not read keys from pipes, which can be read
 // only once.
 func survey(s Settings, files disk.FS, starts bool) Facts {
 	f := Facts{Settings: s, GivenKey: readGivenKey(s.Key, starts)}
-	told, _ := strconv.ParseBool(os.Getenv("KITH_STANDALONE")) // after any other value, the node says what to set
+	told, _ := strconv.ParseBool(os.Getenv("KITH_STANDALONE")) // an invalid value counts as false
 	f.Standalone = (s.Standalone || told) && !s.NoBootstrap && !s.Observer
 	f.anonymous = s.Standalone && f.Standalone && !s.isNamed() && s.Dir == "" && !s.Joins
 
 	if s.Peers == nil {
 		f.search()
 		f.Keys = f.readKeys(starts)
-		f.URL, f.APIKey, _ = peers.SyncEnv() // it fails only for an empty one
+		f.URL, f.APIKey, _ = peers.SyncEnv() // it fails only if a variable is empty
 		f.Token = os.Getenv("PEERS_SYNC_TOKEN")
 	}
 	return f.Refresh(files)
@@ -98,7 +98,7 @@ func (f *Facts) search() {
 
 	if errors.Is(err, fs.ErrNotExist) {
 		f.Found, f.Missing = "", err
-	} else if failed, ok := errors.AsType[*fs.PathError](err); ok { // there may be a file out of reach
+	} else if failed, ok := errors.AsType[*fs.PathError](err); ok { // an inaccessible file may exist
 		f.Found, f.Files = failed.Path, map[string]File{failed.Path: {Err: err, Refused: true}}
 	}
 }
@@ -176,7 +176,7 @@ func (f Facts) readKeys(pipes bool) map[string]Key {
 		if _, done := keys[path]; done {
 			continue
 		}
-		if _, err := os.Lstat(path); err != nil { // a directory that is closed to this user has no key for it
+		if _, err := os.Lstat(path); err != nil { // an inaccessible directory holds no key for this user
 			continue
 		}
 
@@ -241,7 +241,7 @@ func (f *Facts) readState(files disk.FS) {
 		run := readRun(files, dir)
 		// A machine may have many nodes with long lists.
 		if f.Dir != "" || f.URL != "" || f.Name == "" || f.Name == run.Name {
-			run.Base, _ = peerlist.LoadBase(files, filepath.Clean(dir.Path)) // the start reports a damaged one
+			run.Base, _ = peerlist.LoadBase(files, filepath.Clean(dir.Path)) // Start reports a damaged list
 		}
 		f.Runs = append(f.Runs, run)
 	}
@@ -272,7 +272,7 @@ func (f *Facts) readElsewhere(files disk.FS) {
 			continue
 		}
 
-		dirs, _, _ := statedir.Scan(files, parent) // this node does not depend on that place
+		dirs, _, _ := statedir.Scan(files, parent) // errors do not matter: this node does not use that directory
 		for _, dir := range dirs {
 			f.Elsewhere = append(f.Elsewhere, readRun(files, dir))
 		}
@@ -289,8 +289,8 @@ func readRun(files disk.FS, dir statedir.Dir) Run {
 	}
 }
 
-// StateParents returns the directories that may have the state directories of this user's nodes,
-// the most specific one first. system is the one of root's nodes.
+// StateParents returns the directories that may contain the state directories of this user's nodes, the
+// most specific one first. system is the parent for nodes that run as root.
 func StateParents(getenv func(string) string, system string) []string {
 	home := getenv("HOME")
 	if runtime.GOOS == "windows" {

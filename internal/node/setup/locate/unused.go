@@ -41,7 +41,7 @@ const (
 // Run. Its methods are safe for concurrent use.
 type FileSearch struct {
 	Source peerlist.Source
-	// Paths are the places where the node would look for its file at a start.
+	// Paths are the places where the node would look for its file when it starts.
 	Paths []string
 	// Current returns the node's current list.
 	Current func() *peers.Peers
@@ -98,7 +98,8 @@ func (s *FileSearch) search() (found []UnusedFile) {
 	return found
 }
 
-// hidden describes a file with other peers. newer means that it was written after the node's own.
+// hidden describes an unused file that has other peers. newer means that it was written after the
+// node's own file.
 func (s *FileSearch) hidden(path string, newer bool) UnusedFile {
 	text := path + " has other peers, and is not used, because "
 	switch {
