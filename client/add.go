@@ -15,7 +15,8 @@ type AddOptions struct {
 	AtMost *int64
 	// AtLeast, if not nil, refuses a decrease to less than this sum.
 	AtLeast *int64
-	// TTL, if not 0, is the time after which the key is deleted, if it is new or permanent.
+	// TTL, if not 0, is the time after which the key is deleted. It applies only if the key is new or
+	// permanent.
 	TTL time.Duration
 	// IfRevision, if not 0, is the revision that the key must be at.
 	IfRevision kv.Revision

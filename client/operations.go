@@ -18,8 +18,8 @@ func (c *Client) Limits(ctx context.Context) (limits kithtype.Limits, err error)
 	return limits, err
 }
 
-// SetLimits changes the limits that are named in changes, as in the JSON form of [kithtype.Limits],
-// and returns all limits. 0 restores a default. For an unknown name or a value out of range the
+// SetLimits changes some limits, and returns all of them. The keys of changes are the JSON field
+// names of [kithtype.Limits]. 0 restores a default. For an unknown name or a value out of range the
 // error is [kv.ErrInvalid].
 func (c *Client) SetLimits(ctx context.Context, changes map[string]uint64) (limits kithtype.Limits, err error) {
 	body, err := json.Marshal(changes)
@@ -71,7 +71,7 @@ type Leader struct {
 	Leader string `json:"leader"`
 }
 
-// TransferLeader makes the voter with this name the leader, or any other one if name is "", and
+// TransferLeader makes the voter with this name the leader, or any other voter if name is "", and
 // returns the name of the leader. See kith.Node.TransferLeader.
 func (c *Client) TransferLeader(ctx context.Context, name string) (leader string, err error) {
 	var now Leader

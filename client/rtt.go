@@ -14,8 +14,8 @@ type RTTEstimate struct {
 	RTT Millis `json:"rtt_ms"`
 }
 
-// EstimateRTT returns the round trip between two members as their network coordinates estimate it,
-// like kith.Node.EstimateRTT. An empty from means the agent's node.
+// EstimateRTT estimates the round trip between two members from their network coordinates, like
+// kith.Node.EstimateRTT. An empty from means the agent's node.
 //
 // The error matches transport.ErrNoPeer for a name that gossip does not know. For a member without
 // a coordinate it is a [*ReplyError] with the code 409.

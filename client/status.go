@@ -13,7 +13,7 @@ type Status struct {
 	Healthy bool `json:"healthy"`
 	// UptimeS is the time since the start of the node, in seconds.
 	UptimeS float64 `json:"uptime_s"`
-	// Sync describes the server that the peers list comes from, nil without one.
+	// Sync describes the server that the peers list comes from. It is nil if there is no such server.
 	Sync *Sync `json:"sync,omitempty"`
 	// Consensus is the node's part in Raft.
 	Consensus *ConsensusStatus `json:"consensus,omitempty"`

@@ -37,7 +37,7 @@ func (k Key) CurveClient(name string) CurvePair { return k.curve("curve-client/v
 func (k Key) curve(purpose string) CurvePair {
 	private, err := ecdh.X25519().NewPrivateKey(k.derive(purpose, 32))
 	if err != nil {
-		panic("clusterkey: " + err.Error()) // only for another length than 32
+		panic("clusterkey: " + err.Error()) // happens only if the length is not 32
 	}
 	return CurvePair{Public: z85(private.PublicKey().Bytes()), Secret: z85(private.Bytes())}
 }

@@ -13,7 +13,7 @@ import (
 type field struct {
 	name     string
 	min, max int
-	names    []string // of its values
+	names    []string // names of the field's values
 }
 
 var scheduleFields = [...]field{
@@ -27,8 +27,8 @@ var scheduleFields = [...]field{
 // itemForm matches an item of a field's list: a value or a range, and a step.
 var itemForm = regexp.MustCompile(`^([^-/]+)(?:-([^-/]+))?(?:/([^/]+))?$`)
 
-// shorten checks the text of a field, and returns it with names of three letters, which the parser
-// knows. The parser's own errors do not name the field.
+// shorten checks the text of a field, and shortens the names in it to three letters, as the parser
+// requires. The parser's own errors do not name the field.
 func (f field) shorten(text string) (string, error) {
 	var items []string
 	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' }) {
@@ -69,7 +69,7 @@ func (f field) shortenRange(first, last string) (_ string, err error) {
 	return first + "-" + last, err
 }
 
-// shortenValue accepts a number, and a name from its third letter on: Tue, Tues or Tuesday.
+// shortenValue accepts a number, or at least the first three letters of a name: Tue, Tues or Tuesday.
 func (f field) shortenValue(text string) (string, error) {
 	if n, err := strconv.Atoi(text); err == nil && n >= f.min && n <= f.max {
 		return text, nil

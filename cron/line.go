@@ -62,7 +62,8 @@ func (d *delay) UnmarshalJSON(value []byte) error {
 	return nil
 }
 
-// parseLine returns the job of a line. zone applies unless it is empty or the line names one.
+// parseLine returns the job of a line. The argument zone, if not empty, is the time zone for a line
+// that names none.
 func parseLine(line, zone string, options []Option) (*job, error) {
 	if !utf8.ValidString(line) {
 		return nil, errors.New("the line is not UTF-8: save the file as UTF-8")
@@ -141,7 +142,8 @@ func withoutPosition(err error) error {
 	return short
 }
 
-// explain adds to an error about text the character that may have caused it.
+// explain looks in text for a confusable character that may have caused err, and adds it to the
+// error.
 func explain(err error, text string) error {
 	if character := textfile.Confusable(text); character != "" {
 		return fmt.Errorf("%w; it contains %s", err, character)

@@ -23,7 +23,7 @@ var (
 	errLeaving   = errors.New("the node is leaving")
 )
 
-// The arguments that a Handler can lack.
+// Errors for a Handler that was created with a missing argument.
 var (
 	errNoGroup = errors.New("the group is nil; pass the result of Node.Group to forward.Leader")
 	errNoSet   = errors.New("the set is nil or has no name; pass the result of Node.Shards to forward.Owner")
@@ -39,7 +39,8 @@ const (
 	warningPause = time.Minute
 )
 
-// fail writes a reply of this package. It returns outcome, which is NotDone or Unknown.
+// fail writes an error reply that comes from this package, not from the handler. It returns outcome,
+// which is NotDone or Unknown.
 func fail(w http.ResponseWriter, status int, outcome duty.Outcome, id duty.ID, cause error) duty.Outcome {
 	text := "outcome unknown"
 	if outcome == duty.NotDone {

@@ -16,8 +16,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// Group is an ordered group of members across the cluster. kith's Node.Group returns one; [Group.Join] and [Group.Lead] add
-// a member. It is safe for concurrent use.
+// Group is an ordered group of members across the cluster. kith's Node.Group returns one;
+// [Group.Join] and [Group.Lead] add a member. It is safe for concurrent use.
 type Group struct {
 	queues     *queue.Manager
 	replica    replica.Replica
@@ -37,8 +37,8 @@ type Option func(*Group)
 // must use it, or none. A leader stays when a member with a lower PID joins, unless that member uses
 // [Preempt].
 //
-// The argument is how many members lead. You can change it host by host: a member leads only while
-// the number of leaders does not exceed its own value.
+// The argument leaders is how many members lead. You can change it host by host: a member leads only
+// while the number of leaders does not exceed the value that this member has passed.
 func ByPID(leaders int) Option {
 	return func(g *Group) {
 		g.leaders = leaders
@@ -70,8 +70,8 @@ func Preempt(d time.Duration) Option {
 }
 
 // NewGroup is for other packages of kith, and takes an internal type. Programs call kith's
-// Node.Group. pid is the node's PID, and p has what [Preempt] needs of the node. Without a PID,
-// both are zero.
+// Node.Group. pid is the node's PID, and p gives [Preempt] access to the node. If the node has no
+// PID, both are zero.
 func NewGroup(queues *queue.Manager, pid uint32, p queue.Preemption, name string, options ...Option) *Group {
 	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid, preemption: p}
 	for _, o := range options {
@@ -153,8 +153,8 @@ func (g *Group) Leader(ctx context.Context) (MemberInfo, error) {
 // allMembers is the limit that makes read return all members.
 const allMembers = math.MaxInt
 
-// read returns the group as this node has it, with up to limit members, and the revision of its
-// last change.
+// read returns up to limit members from this node's copy of the group, and the revision of the
+// group's last change.
 func (g *Group) read(limit int) (e Explanation, changed uint64, err error) {
 	err = g.replica.View(func(m *state.Machine) {
 		q, _ := m.Queue(statepb.QueueName_GROUP, g.name)
@@ -204,9 +204,10 @@ func (g *Group) Watch(ctx context.Context) iter.Seq2[View, error] {
 	}
 }
 
-// Revoke asks the member with this token to leave, and does not wait for that. The member's context ends with ErrRevoked. It
-// keeps its position until it has left or its session has ended (S13). With [ByPID], a member that does not lead yet is removed at
-// once. The error is ErrNoMember if no member has the token.
+// Revoke asks the member with this token to leave, and does not wait until it has left. The member's
+// context ends with ErrRevoked. The member keeps its position until it has left or its session has
+// ended (S13). With [ByPID], a member that does not lead yet is removed at once. The error is
+// ErrNoMember if no member has the token.
 func (g *Group) Revoke(ctx context.Context, token uint64) error {
 	err := g.queues.Revoke(ctx, g.queue(), token)
 	if errors.Is(err, queue.ErrLost) {

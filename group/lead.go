@@ -30,12 +30,13 @@ const (
 // at most the node's DrainTimeout. If fn is still running after ten seconds and after the
 // DrainTimeout, the node reports the finding work-not-stopped.
 //
-// To stop a program, call Node.Leave while Lead runs, which then returns kith.ErrClosed. Do not let a
+// To stop a program, call Node.Leave while Lead runs. Lead then returns kith.ErrClosed. Do not let a
 // signal end ctx: running requests would lose their leader.
 //
-// If the position is lost while fn runs, because the session ended or because of Revoke, Lead waits until fn returns, whatever it
-// returns, and begins again. It never runs fn twice at the same time. While the node has lost its state or is removed from the cluster,
-// Lead waits until it is a member again.
+// If the position is lost while fn runs, because the session ended or because of Revoke, Lead waits
+// until fn returns, ignores the result, and begins again. It never runs fn twice at the same time.
+// While the node has lost its state or is removed from the cluster, Lead waits until the node is a
+// member again.
 //
 // Lead blocks until one of these happens:
 //
@@ -99,7 +100,8 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 
 var errPositionLost = errors.New("group: the position was lost")
 
-// lead runs fn when the member is among the first n, and leaves the group. The error is errPositionLost if Lead must begin again.
+// lead runs fn when the member is among the first n, and leaves the group. The error is
+// errPositionLost if Lead must begin again.
 func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error) (ran bool, err error) {
 	defer func() { // also if fn panics
 		if err == errPositionLost && m.slot.IsInterrupted() && m.slot.AwaitLease(ctx) == nil {
@@ -145,7 +147,8 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 
 type memberKey struct{}
 
-// MemberOf returns the member for which Lead runs the function that got ctx, nil for any other context.
+// MemberOf returns the leading member from the context that Lead passes to its function. It returns
+// nil for any other context.
 func MemberOf(ctx context.Context) *Member {
 	m, _ := ctx.Value(memberKey{}).(*Member)
 	return m

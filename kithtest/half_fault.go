@@ -30,8 +30,8 @@ func (c *Cluster) SlowLink(from, to string, bytesPerSecond int) {
 	c.Network().LimitBandwidth(c.Addr(from), c.Addr(to), bytesPerSecond)
 }
 
-// BlockControlPort drops all that is sent to the control port of a running node, as a firewall
-// does. The node's own dials still work. It lasts until Heal, and needs a virtual cluster.
+// BlockControlPort drops all traffic that is sent to the control port of a running node, as a
+// firewall does. The node's own dials still work. It lasts until Heal, and needs a virtual cluster.
 func (c *Cluster) BlockControlPort(name string) {
 	c.t.Helper()
 	port := c.Node(name).Status().ControlAddr.Port()

@@ -19,15 +19,15 @@ var scriptFile embed.FS
 //	const stream = connect(url, handlers, { onStatus, withCredentials });
 //	stream.close();
 //
-// handlers has a function for each name of an event, which gets the event's data. Events without a
-// name are "message". The third argument and its fields are optional.
+// handlers maps each event name to a function, which gets the event's data. Events without a name use
+// the key "message". The third argument and its fields are optional.
 //
 // connect reconnects when the stream ends or fails, and after two missed heartbeats, which take 35 s.
 // It stops at the event "denied"; call it again after a sign-in.
 //
-// onStatus gets true with the first event of a connection, and false when a connection is lost or
-// the first one fails. Each stream is renewed after some minutes, so expect false for a second now
-// and then. withCredentials sends cookies to another origin too.
+// onStatus gets true with the first event of a connection, and false when a connection is lost or the
+// first one fails. Each stream is renewed after some minutes, so onStatus occasionally reports false
+// for a second. withCredentials sends cookies to another origin too.
 func Script(w http.ResponseWriter, r *http.Request) {
 	script, _ := scriptFile.ReadFile("script.js") // cannot fail: it is embedded
 

@@ -12,16 +12,17 @@ import (
 )
 
 // Gossip takes tenths of a second to spread news, and never confirms it. So in a small cluster, a
-// node also tells each member directly that it has started, and that it leaves.
+// node also notifies each member directly when it starts and when it leaves.
 
 const (
-	// maxTold is the number of other members up to which a node tells each one directly.
+	// maxTold is the highest number of other members that a node notifies directly.
 	maxTold = 16
-	// tellAttempts allows for a member that closes during the exchange, and refuses the next one.
+	// tellAttempts allows for a member that closes during the exchange, and then refuses the next
+	// connection.
 	tellAttempts = 3
 
 	// leaveTimeout limits each of the two announcements of Leave. In a large cluster, leaveSpread is
-	// the time between them, in which others pass on the first.
+	// the time between the announcements, in which other nodes pass on the first one.
 	leaveTimeout = time.Second
 	leaveSpread  = 500 * time.Millisecond
 
@@ -29,8 +30,8 @@ const (
 	noWait = time.Nanosecond
 )
 
-// introduce tells the members about this node as soon as it has joined them. Otherwise a member
-// that leaves a moment later would not know this node, which would then see the member as failed.
+// introduce announces this node to the members as soon as it has joined them. Otherwise a member that
+// leaves a moment later would not notify this node, and this node would see the member as failed.
 func (g *Gossip) introduce() {
 	select {
 	case <-g.joined:
@@ -38,7 +39,7 @@ func (g *Gossip) introduce() {
 		return
 	}
 	select {
-	case g.joining <- struct{}{}: // the join may still raise the counter above that of an earlier start
+	case g.joining <- struct{}{}: // the join may still raise the counter above the counter of an earlier start
 		<-g.joining
 	case <-g.ctx.Done():
 		return
@@ -50,10 +51,10 @@ func (g *Gossip) introduce() {
 }
 
 // Leave announces that this node leaves, so that others see it as left, not failed, and closes the
-// Gossip. With up to 16 other members, it returns as soon as each of them has confirmed that, or
-// is known to stop too. With more members, or a silent one, it takes a second or two. If ctx ends
-// first, Leave returns the context's cause up to a second later, and some members may see this node
-// as failed.
+// Gossip. With up to 16 other members, it returns as soon as each of them has confirmed the
+// announcement, or is known to stop too. With more members, or a silent one, it takes a second or
+// two. If ctx ends first, Leave returns the context's cause up to a second later, and some members
+// may see this node as failed.
 func (g *Gossip) Leave(ctx context.Context) error {
 	if !g.started.Load() || g.ctx.Err() != nil {
 		return ErrClosed
@@ -74,7 +75,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	}
 
 	// memberlist does not pass on why a node has ended. So all members must know that this node is
-	// leaving, before any of them spreads its end.
+	// leaving, before any of them spreads the news that this node has ended.
 	told, all := g.announceLeaving(ctx)
 	if !all && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -99,7 +100,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 func (g *Gossip) announceLeaving(ctx context.Context) (told []Member, all bool) {
 	others := g.members.othersAlive()
 	if len(others) > maxTold {
-		_ = g.list.UpdateNode(leaveTimeout) // an error means that it was repeated less often than usual
+		_ = g.list.UpdateNode(leaveTimeout) // an error means that the update was repeated less often than usual
 		wakeup.Sleep(ctx, leaveSpread)
 		return nil, false
 	}
@@ -128,8 +129,8 @@ func (g *Gossip) leaveList(timeout time.Duration) error {
 }
 
 // tell sends this node's state to the members, and to the further live members that they know. It
-// returns the members that have applied the state, and whether that is all that still run. It gives
-// up beyond maxTold members, and when ctx ends.
+// returns the members that have applied the state, and reports whether all running members have done
+// so. It gives up if there are more than maxTold members, or when ctx ends.
 func (g *Gossip) tell(ctx context.Context, members []Member) (told []Member, all bool) {
 	if len(members) > maxTold {
 		return nil, false
@@ -183,7 +184,8 @@ func (g *Gossip) tellMember(ctx context.Context, m Member, own nodeState) (known
 // hasStopped reports whether the error of a dial shows that the member needs no news any more.
 func hasStopped(err error) bool { return errors.Is(err, ErrLeaving) || sockerr.Refused(err) }
 
-// withAlive adds the other nodes that are alive to members, unless it has their names.
+// withAlive appends the live nodes to members. It skips this node, and nodes whose names are already
+// in members.
 func (g *Gossip) withAlive(members []Member, nodes []nodeState) []Member {
 	for _, node := range nodes {
 		has := slices.ContainsFunc(members, func(m Member) bool { return m.Name == node.Name })

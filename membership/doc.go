@@ -7,8 +7,9 @@
 // without Leave counts as failed. Use membership to choose a node for a request. To give work to
 // exactly one node, use a lock, a group or shards.
 //
-// Membership is one node's observation: it can be late, and two nodes can disagree for a while. Which nodes should
-// exist is decided by package peers, what the cluster agrees on by consensus.
+// Membership is one node's observation: it can be late, and two nodes can disagree for a while.
+// Package peers defines which nodes should exist, and consensus decides everything that all nodes
+// must agree on.
 //
 // Gossip needs no majority. docs/comparison.md lists what else works without one.
 //
@@ -19,12 +20,14 @@
 // time. [Timing] has the formula: about three seconds in a cluster of up to ten nodes. This package adds:
 //
 //   - Crashes: a member whose process is known to have ended fails at once; see [Gossip.Crashed].
-//   - Announcements: in a small cluster, a node tells each member directly that it starts or leaves.
+//   - Announcements: in a small cluster, a node notifies each member directly when it starts or
+//     leaves.
 //   - Seed peers: the peers of the list are dialled until they are met, and again whenever they are
 //     lost or restart unnoticed, with backoff and without end. So partitions heal, however long they
 //     last.
-//   - Observers: members that no list has. They are forgotten as soon as they leave or fail. A node
-//     that is not probed any more introduces itself again, so they return after a partition, too.
+//   - Observers: members that are in no peers list. They are forgotten as soon as they leave or fail.
+//     A node that is not probed any more introduces itself again, so observers return after a
+//     partition, too.
 //   - Incarnations: every start draws a new [Incarnation], so that a node that restarts before its
 //     end is noticed is reported as [Restarted].
 //   - One node per name: a second live node with a name in use is refused; see [NameTakenError].

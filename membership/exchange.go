@@ -17,7 +17,7 @@ import (
 
 // memberlist orders the news about a node by a counter, which the node raises to update its meta or
 // to refute a report. It has no method to read a counter, to report a death, or to learn that news
-// has arrived. This file speaks the part of its wire protocol that does those things.
+// has arrived. This file implements the part of memberlist's wire protocol that does those things.
 
 // These are part of memberlist's wire protocol, which nodes of different releases share.
 const (
@@ -62,8 +62,9 @@ func (g *Gossip) stateOf(ctx context.Context, name string) (nodeState, error) {
 	return states[i], nil
 }
 
-// exchange sends news to the memberlist at the other end of conn, and returns the members that it
-// had before. It blocks until that memberlist has applied the news, or ctx ends. It closes conn.
+// exchange sends news to the memberlist at the other end of conn, and returns the members that this
+// memberlist knew before the news. It blocks until that memberlist has applied the news, or ctx ends.
+// It closes conn.
 func (g *Gossip) exchange(ctx context.Context, conn net.Conn, news ...nodeState) ([]nodeState, error) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()

@@ -11,21 +11,21 @@ import (
 	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
-// memberlist's timers are fixed, and a busy program can make a node later than all of them (S22).
-// So a late node states its delay in its packets, and two things allow for it: the connection with
-// which a probe ends, so that no suspicion arises, and the time to refute one that arose before
-// the delay was known.
+// memberlist's timers are fixed, and a busy program can delay a node by more than any of them (S22).
+// So a late node states its delay in its packets, and other nodes extend two time-outs by that delay.
+// The first is for the connection that ends a probe, so that no suspicion arises. The second is the
+// time to refute a suspicion that arose before the delay was known.
 
 const (
 	// A notice is noticeKind, the delay in milliseconds as a uint32, and the name of its sender.
 	noticeKind, noticeHead = 1, 5
 
-	// refuteHops allows for a report that reaches its subject through another node, and the same
-	// for the answer.
+	// refuteHops allows for a report that reaches the suspect through another node, and for an answer
+	// that returns the same way.
 	refuteHops = 2 * late.RoundTrip
 
-	// Before a failure shows, a node dials the member for checkTimeout. A member that answers has
-	// refuteTimeout more. See needsCheck.
+	// Before a failure appears in the view, a node dials the member, and waits for checkTimeout. A
+	// member that answers gets refuteTimeout more to refute the report. See needsCheck.
 	checkTimeout, refuteTimeout = 200 * time.Millisecond, time.Second
 	// newcomerTime is how long after a start gossip may still repeat news about the former incarnation.
 	newcomerTime = time.Second
@@ -56,8 +56,8 @@ func (d delegate) NotifyMsg(message []byte) {
 // scheduling delay of its two nodes.
 func measuresNetwork(rtt, delay time.Duration) bool { return rtt < late.Noise || 4*delay < rtt }
 
-// pendingFailures are the members that memberlist has declared failed, and that may still refute
-// that before the view shows it.
+// pendingFailures keeps wrong reports of failures out of the view. It holds the members that
+// memberlist has declared failed, while they still have time to refute the report.
 type pendingFailures struct {
 	mu     sync.Mutex                    // guards byName, and orders the updates of the view
 	byName map[string]context.CancelFunc // each withdraws a failure
@@ -111,7 +111,7 @@ func (g *Gossip) needsCheck(name string) bool {
 }
 
 // awaitRefutation blocks until ctx ends, the time to refute is over, or the member refuses a
-// connection, which no delay explains.
+// connection. A scheduling delay cannot cause a refusal.
 func (g *Gossip) awaitRefutation(ctx context.Context, m Member, grace time.Duration) {
 	check, cancel := g.late.With(m.Name).WithTimeoutCause(ctx, grace, refuteHops, context.DeadlineExceeded)
 	defer cancel()

@@ -39,7 +39,8 @@ func NewIncarnation(now time.Time, random uint64) Incarnation {
 	return Incarnation(uint64(now.UnixMicro())<<12 | random&0xfff)
 }
 
-// Member is what this node knows about one node by gossip, itself included. The receiver owns Tags.
+// Member is what this node knows about one node by gossip, itself included. Code that receives a
+// Member owns its Tags.
 type Member struct {
 	// Name is unique among live members. PID is the member's precedence, as in its peers file; 0 without one.
 	Name string
@@ -62,8 +63,9 @@ type Member struct {
 	Zone string
 	// RTT is the round trip of this node's latest probe of the member; 0 while there is none.
 	RTT time.Duration
-	// Unreachable reports, apart from Status, that this node's own latest attempt to reach the member failed, for
-	// Reason. A member that is alive and unreachable is cut off from this node alone, or its crash is not yet detected.
+	// Unreachable reports that this node's own latest attempt to reach the member failed, and Reason
+	// says why. It is independent of Status. A member that is alive and unreachable is cut off from
+	// this node alone, or its crash is not yet detected.
 	Unreachable bool
 	Reason      string
 	// Local marks this node itself.
@@ -74,7 +76,7 @@ type Member struct {
 	// Feature is the highest feature level that the member supports. It is 0 if unknown.
 	Feature uint64
 
-	ownZone string // the one that it announces
+	ownZone string // the zone that the member announces
 }
 
 // clone returns a copy of m that shares nothing with it.
@@ -106,18 +108,18 @@ const (
 	// Restarted: a member that was alive is alive in another incarnation. It has restarted before its
 	// end was noticed. Otherwise it has Failed or Left, and then Returned.
 	Restarted
-	// Updated: its tags, zone, precedence, version or address changed. Only [Gossip.WatchTags]
-	// reports a change of tags alone.
+	// Updated: the member's tags, zone, precedence, version or address changed. Only
+	// [Gossip.WatchTags] reports a change of tags alone.
 	Updated
-	// Leaving: it announced that it leaves.
+	// Leaving: the member announced that it leaves.
 	Leaving
-	// Left: it left on purpose.
+	// Left: the member left on purpose.
 	Left
-	// Failed: it has crashed, or stopped answering.
+	// Failed: the member has crashed, or stopped answering.
 	Failed
-	// Unreachable: this node's own attempt to reach it failed; see Member.Unreachable.
+	// Unreachable: this node's own attempt to reach the member failed; see Member.Unreachable.
 	Unreachable
-	// Reachable: this node reaches it again.
+	// Reachable: this node reaches the member again.
 	Reachable
 	// Forgotten: a member that left or failed was removed from the view. That happens after six hours,
 	// sooner if more than 64 such members are not seed peers, and at once for an observer.
@@ -152,11 +154,12 @@ func (k *ChangeKind) UnmarshalText(text []byte) error {
 type Change struct {
 	// Kind says what has happened.
 	Kind ChangeKind
-	// Member is the member after the change, Previous before it; Previous is zero for one not known before.
+	// Member is the member after the change, and Previous is the member before it. Previous is zero
+	// for a new member.
 	Member, Previous Member
 }
 
-// View is the complete membership at one moment and how it came about.
+// View is the complete membership at one moment, with the changes that led to it.
 type View struct {
 	// Members are all known members, this node included, sorted by [Compare].
 	Members []Member

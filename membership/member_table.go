@@ -14,9 +14,9 @@ import (
 // maxPending limits the changes kept for a reader that does not read.
 const maxPending = 1024
 
-// viewPause returns the time after a view of n members in which changes are collected for the next
-// one. A view costs time in proportion to n, so a burst of changes takes the same share of a
-// processor in a cluster of any size.
+// viewPause returns how long a stream collects changes after it has delivered a view of n members. A
+// view costs time in proportion to n, so a burst of changes takes the same share of a processor in a
+// cluster of any size.
 func viewPause(n int) time.Duration {
 	const small, perMember, longest = 16, time.Millisecond, 500 * time.Millisecond
 	return min(time.Duration(max(0, n-small))*perMember, longest)
@@ -40,7 +40,7 @@ type reader struct {
 	skipped int
 	wake    chan struct{} // capacity 1
 
-	wantsTags bool // it also gets the changes of tags alone
+	wantsTags bool // the reader also gets changes that affect only tags
 }
 
 func newMemberTable() *memberTable {
@@ -95,7 +95,7 @@ func kindOf(previous, next Member) ChangeKind {
 	return 0
 }
 
-// changesOnlyTags reports whether c would be no change without its tags.
+// changesOnlyTags reports whether c changes the tags and nothing else.
 func changesOnlyTags(c Change) bool {
 	c.Member.Tags = c.Previous.Tags
 	return c.Kind == Updated && kindOf(c.Previous, c.Member) == 0
@@ -154,8 +154,9 @@ func (t *memberTable) setRTT(name string, rtt time.Duration) {
 	}
 }
 
-// setReachable records the result of this node's own attempt to reach a member. An error that is not
-// certain, such as a timeout, which a lost packet can cause, counts only the second time in a row.
+// setReachable records the result of this node's own attempt to reach a member. If certain is false,
+// an error counts only the second time in a row. A timeout, for example, is not certain, because a
+// lost packet can cause it.
 func (t *memberTable) setReachable(name string, err error, certain bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,7 +165,7 @@ func (t *memberTable) setReachable(name string, err error, certain bool) {
 		return // it is known to be dead
 	}
 	if previous.Observer {
-		return // it is not dialled again, so the mark would stay
+		return // an observer is not dialled again, so the mark would stay
 	}
 	second := t.timeouts[name]
 	delete(t.timeouts, name)

@@ -13,15 +13,15 @@ import (
 // maxRejoins is how many members Readvertise tries.
 const maxRejoins = 3
 
-// Readvertise announces the address that the Transport returns now, in place of the one at Start.
-// Other nodes accept it when they have found the former one dead. It blocks until it has exchanged
-// all members with another node, or three have failed to answer. After Leave or Close it returns
-// [ErrClosed].
+// Readvertise announces the address that the Transport returns now, in place of the address at Start.
+// Other nodes accept the new address when they have found the former address dead. Readvertise blocks
+// until it has exchanged the member list with another node, or three nodes have failed to answer.
+// After Leave or Close it returns [ErrClosed].
 func (g *Gossip) Readvertise() error { return g.readvertise(false) }
 
-// Move is [Gossip.Readvertise] for a node that still answers at its former address, so that other nodes
-// would never find that one dead. It first announces the end of the former address, which blocks for up
-// to a second. Other nodes see this one as failed until they have the new address.
+// Move is [Gossip.Readvertise] for a node that still answers at its former address, so that other
+// nodes would never find that address dead. It first announces the end of the former address, which
+// blocks for up to a second. Other nodes see this node as failed until they have the new address.
 func (g *Gossip) Move() error { return g.readvertise(true) }
 
 func (g *Gossip) readvertise(withdraw bool) error {
@@ -70,8 +70,8 @@ func (g *Gossip) replaceList(withdraw bool) error {
 	return nil
 }
 
-// failUnknown marks those of the members as failed that the new list has not heard of, because it
-// would never report their end. Seed peers among them are dialled again.
+// failUnknown marks each of the members as failed if the new memberlist has not heard of it, because
+// that memberlist would never report the member's end. Seed peers among them are dialled again.
 func (g *Gossip) failUnknown(members []Member) {
 	heard := make(map[string]bool)
 	for _, n := range g.list.current.Load().Members() {
@@ -86,8 +86,8 @@ func (g *Gossip) failUnknown(members []Member) {
 	}
 }
 
-// replaceableList is a memberlist that can be replaced by a new one, which is the only way to change
-// its address. Its methods are those of the current one.
+// replaceableList lets a node change its address, which memberlist allows only by creating a new
+// instance. Its methods call the current instance.
 type replaceableList struct {
 	config  memberlist.Config
 	current atomic.Pointer[listInstance]

@@ -15,7 +15,7 @@ import (
 
 // memberlist 0.6.0 trusts some lengths in its input: it panics on an empty compressed message and on
 // a short list of versions, and allocates whatever a compressed or a user message asks for. kith
-// sends none of those, so this file keeps them away from memberlist.
+// sends no such messages, so this file keeps them away from memberlist.
 //
 // With a key, memberlist decodes only what a holder of the key has sent, and nothing is screened.
 

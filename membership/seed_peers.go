@@ -45,8 +45,8 @@ const (
 	dialSpacing  = time.Second
 )
 
-// retryAfter returns the delay after the n-th failure in a row, n from 1: doubling from 250 ms to 15 s,
-// less a random part of up to a quarter, so that nodes do not redial at the same time.
+// retryAfter returns the delay after the n-th failure in a row, n from 1: doubling from 250 ms to 15
+// s, minus a random part of up to a quarter, so that nodes do not redial at the same time.
 func retryAfter(n int, err error) time.Duration {
 	if errors.Is(err, ErrNamePending) || errors.Is(err, ErrLeaving) {
 		return pendingRetry
@@ -59,7 +59,7 @@ func retryAfter(n int, err error) time.Duration {
 }
 
 // seedPeers holds the seed peers and when to dial each again. The cost of a failed attempt does not
-// depend on their number; only a review visits them all.
+// depend on the number of peers; only a review visits them all.
 type seedPeers struct {
 	changed chan struct{} // capacity 1: a review is due
 
@@ -74,7 +74,7 @@ type seedEntry struct {
 	SeedPeerState
 	dialling  bool
 	tried     bool // an attempt has ended
-	restarted bool // it is due even if gossip sees it alive
+	restarted bool // dial the peer even if gossip sees it alive
 }
 
 // seedQueue is a heap of entries, by NextTry.
@@ -95,7 +95,7 @@ func newSeedPeers() *seedPeers {
 	return &seedPeers{entries: make(map[string]*seedEntry), changed: make(chan struct{}, 1)}
 }
 
-// set replaces the seed peers. New ones and those with a new address are due at once.
+// set replaces the seed peers. New peers, and peers with a new address, are due at once.
 func (s *seedPeers) set(peers []SeedPeer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,12 +135,12 @@ func (s *seedPeers) postpone(name string, now time.Time) {
 
 // noteRestart schedules a dial to a peer that has restarted while gossip lists its earlier start.
 // Gossip alone is slow to correct that: the peer may not know this node, and memberlist ignores an
-// announcement whose counter equals that of the earlier start.
+// announcement that has the same counter as the earlier start.
 func (s *seedPeers) noteRestart(name string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.entries[name]; e != nil && !e.restarted {
-		// Usually gossip is faster. The random part keeps the observers of a fleet apart.
+		// Usually gossip is faster. The random part keeps many observers from dialling at once.
 		e.restarted, e.NextTry = true, now.Add(pendingRetry+rand.N(pendingRetry))
 		s.reviewLocked()
 	}
@@ -158,7 +158,7 @@ func (s *seedPeers) states() []SeedPeerState {
 	return all
 }
 
-// names returns the set of their names.
+// names returns the set of the seed peers' names.
 func (s *seedPeers) names() map[string]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +171,8 @@ func (s *seedPeers) names() map[string]bool {
 }
 
 // due returns at most n peers to dial now, and marks them as being dialled. It also returns when the
-// next peer will be due. That time is zero if no peer waits, or if one only waits for its turn.
+// next peer will be due. That time is zero if no peer waits, or if a peer is already due but exceeds
+// the limit n.
 func (s *seedPeers) due(now time.Time, met func(name string) bool, n int) (ready []SeedPeer, next time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -303,9 +304,10 @@ func (g *Gossip) hasMet(name string) bool {
 	return name == g.self.Name || m.Status == StatusAlive && !m.Unreachable
 }
 
-// hasMoved reports whether the list has another IP address for a member than that at which it was met.
-// It is false for a host name, whose last address may belong to another node by now. A probe by name
-// would reveal this cluster to that node; the transport tries the address without a name (S12).
+// hasMoved reports whether a member's IP address in the peers list differs from the address at which
+// it was met. It is false for a host name, whose last address may belong to another node by now. A
+// probe by name would reveal this cluster to that node; the transport tries the address without a
+// name (S12).
 func hasMoved(m Member, peer SeedPeer) bool {
 	listed, err := netip.ParseAddrPort(peer.Addr)
 	return err == nil && listed != m.Addr
@@ -315,7 +317,7 @@ func hasMoved(m Member, peer SeedPeer) bool {
 func (g *Gossip) dialSeedPeer(peer SeedPeer) {
 	answer, err := g.transport.Probe(g.ctx, peer.Name, peer.Addr)
 	if m, ok := g.members.get(peer.Name); err != nil && ok && hasMoved(m, peer) {
-		// It runs at its former address until it restarts.
+		// The member runs at its former address until it restarts.
 		if former, formerErr := g.transport.Probe(g.ctx, peer.Name, m.Addr.String()); formerErr == nil {
 			answer, err = former, nil
 		}

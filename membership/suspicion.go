@@ -4,9 +4,10 @@ import "github.com/hashicorp/memberlist"
 
 // suspicionLimit keeps memberlist from waiting for confirmations that cannot come.
 //
-// A suspect has more time to refute while few members have confirmed the suspicion. memberlist waives
-// that in a cluster that is too small for the confirmations, but it counts the members that have
-// left or failed in the last 30 seconds. suspicionLimit waives it by the members that run.
+// A suspect has more time to refute while few members have confirmed the suspicion. memberlist skips
+// this extra time in a cluster that is too small for the confirmations, but its count includes
+// members that have left or failed in the last 30 seconds. suspicionLimit makes the same decision
+// from the number of running members.
 //
 // memberlist holds the same lock when it reports events and when it reads the setting.
 type suspicionLimit struct {
@@ -34,7 +35,8 @@ func (s *suspicionLimit) NotifyLeave(n *memberlist.Node) {
 func (s *suspicionLimit) count(change int) {
 	s.running += change
 
-	// memberlist wants SuspicionMult-2 confirmations, from others than this node and the suspect.
+	// memberlist wants SuspicionMult-2 confirmations, from nodes other than this node and the
+	// suspect.
 	s.config.SuspicionMaxTimeoutMult = s.usual
 	if s.running < s.config.SuspicionMult {
 		s.config.SuspicionMaxTimeoutMult = 1

@@ -21,10 +21,10 @@ import (
 const MaxTags = 400
 
 // tagsInterval is the least time between two announcements of tags. Gossip sends the newest news
-// first, so a stream of them would delay reports of failures.
+// first, so frequent announcements would delay reports of failures.
 const tagsInterval = time.Second
 
-// ValidateTags returns the error that Start would: ErrTooLarge.
+// ValidateTags checks tags as Start does. The error is ErrTooLarge.
 func ValidateTags(tags map[string]string) error {
 	if text, err := json.Marshal(tags); err != nil || len(text) > MaxTags {
 		return fmt.Errorf("%w: as JSON the tags take %d bytes (limit %d)", ErrTooLarge, len(text), MaxTags)
@@ -32,10 +32,10 @@ func ValidateTags(tags map[string]string) error {
 	return nil
 }
 
-// SetTags replaces this node's tags with a copy of tags. It does not block. This node's view has
-// them at once; it announces its latest tags once a second at most.
+// SetTags replaces this node's tags with a copy of tags. It does not block. This node's view has the
+// new tags at once. The node announces its latest tags once a second at most.
 //
-// The tag "zone" keeps its value from Start, also if tags omits it. Another value is an error. The
+// The tag "zone" keeps its value from Start, even if tags omits it. Another value is an error. The
 // other errors are [ErrTooLarge], and [ErrClosed] before Start and from Leave or Close on. After an
 // error the tags are unchanged.
 func (g *Gossip) SetTags(tags map[string]string) error {
@@ -60,7 +60,8 @@ func (g *Gossip) SetTags(tags map[string]string) error {
 	return nil
 }
 
-// SetMessagePort announces a port in place of Self.MessagePort; 0 restores that one. It does not block.
+// SetMessagePort announces a port in place of Self.MessagePort; 0 restores Self.MessagePort. It does
+// not block.
 func (g *Gossip) SetMessagePort(port uint16) {
 	g.tags.messagePort.Store(uint32(port))
 	wakeup.Signal(g.tags.changed)

@@ -26,10 +26,10 @@ func (g *Gossip) Crashed(name string, incarnation Incarnation) {
 }
 
 // Verify dials a member that is probably dead, and declares it failed unless it answers within two
-// seconds, or longer while nodes are busy (see [Timing]). The member can refute that, as it does any
+// seconds, or longer while nodes are busy (see [Timing]). The member can refute the failure, like any
 // other report of its death. Verify does nothing if m has ended or restarted meanwhile. If ctx ends
-// first, it returns the context's cause. Before Start and after Close it returns [ErrClosed]. If
-// this machine has no socket for the dial, Verify returns that error and declares nothing.
+// first, it returns the context's cause. Before Start and after Close it returns [ErrClosed]. If this
+// machine has no socket for the dial, Verify returns that error and declares nothing.
 //
 // Without Verify each node probes one member per Timing.ProbeInterval, so that a few survivors need
 // minutes to find a hundred dead members.
@@ -63,7 +63,8 @@ func (g *Gossip) declareDead(m Member) error {
 	}
 }
 
-// reportDeaths takes the members from Crashed and declareDead, until the Gossip is closed.
+// reportDeaths reports the members that Crashed and declareDead have queued, until the Gossip is
+// closed.
 func (g *Gossip) reportDeaths() {
 	for {
 		select {
@@ -77,9 +78,9 @@ func (g *Gossip) reportDeaths() {
 	}
 }
 
-// reportDeath passes memberlist the packet in which another node would report the death, and
-// memberlist spreads it. The packet has the counter of the dead incarnation. The next incarnation
-// chooses a higher one, so a packet that arrives late does not affect it.
+// reportDeath gives memberlist the same packet that another node would send to report the death.
+// memberlist then spreads the report. The packet has the counter of the dead incarnation. The next
+// incarnation chooses a higher one, so a packet that arrives late does not affect it.
 func (g *Gossip) reportDeath(dead Member) error {
 	if dead.Name == g.self.Name {
 		return nil

@@ -13,7 +13,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// numberFlag adds a flag for a whole number, always decimal: pflag reads 0600 as octal.
+// numberFlag adds a flag for a whole number. It always parses decimal, whereas pflag reads 0600 as
+// octal.
 func numberFlag[T ~uint16 | ~uint32 | ~uint64](f *pflag.FlagSet, p *T, name, usage string) {
 	f.Func(name, usage, func(text string) error {
 		n, err := strconv.ParseUint(text, 10, bits.Len64(uint64(^T(0))))
@@ -73,7 +74,7 @@ func flagWarnings(f *pflag.FlagSet) (all []string) {
 	return all
 }
 
-// pairsFlag adds a flag for key=value that may be repeated, with another key each time.
+// pairsFlag adds a flag that takes key=value. The flag may be repeated with different keys.
 func pairsFlag(f *pflag.FlagSet, p *map[string]string, name, usage string) {
 	warningFlag(f, name, usage, func(text string) (warning string, err error) {
 		key, value, ok := strings.Cut(text, "=")
@@ -106,8 +107,8 @@ func pairListWarning(key, value string) string {
 	return key + "=… is one pair with a comma in its value; for several pairs, repeat the flag"
 }
 
-// prefixFlag lets a command take its argument PREFIX as --prefix, too, like kith clear and
-// kith watch. The command gets the value as its argument.
+// prefixFlag lets a command accept --prefix in place of its argument PREFIX, as "kith clear" and
+// "kith watch" do. The command gets the value as its argument.
 func prefixFlag(cmd *cobra.Command) *cobra.Command {
 	prefix := cmd.Flags().String("prefix", "", "the same as the argument PREFIX, a `text`")
 	withPrefix := func(next func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {

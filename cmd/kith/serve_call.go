@@ -31,7 +31,8 @@ func (f *functionCommand) call(ctx context.Context, m transport.Message) (transp
 type runFunc func(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, error)
 
 // answerWithCommand runs cmd with the body of a call as its input, and returns its output as the
-// reply. If the command fails, the error has its error output, which is also copied to stderr.
+// reply. If the command fails, the error quotes the last line of the command's standard error. All of
+// that output is also copied to stderr.
 func answerWithCommand(ctx context.Context, cmd *exec.Cmd, body []byte, stderr io.Writer, run runFunc) (reply transport.Message, err error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -51,7 +52,8 @@ func answerWithCommand(ctx context.Context, cmd *exec.Cmd, body []byte, stderr i
 	return transport.Message{Body: out.text}, nil
 }
 
-// functionOutput is the output of a command. If it is too long for a reply, it ends the call.
+// functionOutput collects the output of a command. It ends the call if the output is too long for a
+// reply.
 type functionOutput struct {
 	text []byte
 	end  context.CancelCauseFunc
@@ -85,7 +87,8 @@ func (o *errorOutput) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// text returns the text of the error for a command that has failed: the last line, and the signal that has ended it.
+// text returns the error message for a command that has failed: the last line of its standard error,
+// and the signal that ended the command, if any.
 func (o *errorOutput) text(state *os.ProcessState) string {
 	text := strings.ToValidUTF8(string(bytes.TrimSpace(o.last)), "?")
 	text = strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])

@@ -12,8 +12,8 @@
 //
 // Without round_robin, gRPC calls only one instance. TLS certificates must name the service, unless
 // you set grpc.WithAuthority. If no address is left, calls fail with Unavailable, and "kith services"
-// says why. Give servers a health check: without one, gRPC's backoff delays the return of an instance
-// that has stayed registered.
+// says why. Give servers a health check: without one, an instance can stay registered while it is
+// down, and gRPC's backoff then delays new calls to it after it recovers.
 //
 // [NewResolver] describes targets with labels, and what a connection does in an outage.
 package kithgrpc

@@ -9,12 +9,12 @@ import (
 	"github.com/kith-go/kith/service"
 )
 
-// gRPC waits up to two minutes before it dials a failed address again, and a resolver cannot end
-// that wait. But an address with other attributes counts as a new one. So each address has a
+// gRPC waits up to two minutes before it dials a failed address again, and a resolver cannot end that
+// wait. But gRPC treats an address with different attributes as a new address. So each address has a
 // generation: the number of connection failures before its instance last began to serve. Without a
 // failure the number stays the same, and so does the connection.
 
-// generationKey is the key of that attribute.
+// generationKey is the key of the attribute that holds the generation.
 type generationKey struct{}
 
 // endpoint is an address that gRPC has received.

@@ -1,9 +1,9 @@
 //go:build unix
 
-// Command demo demonstrates kith: replicas of a small program form a cluster on this machine, are
-// killed, stopped, started again and at last all replaced, and the cluster continues. After each
-// step it waits until the effect is visible everywhere, and prints how long that took. Run it with
-// "make demo".
+// Command demo demonstrates kith: replicas of a small program form a cluster on this machine. The
+// demo kills, stops and restarts them, and finally replaces them all, while the cluster keeps
+// working. After each step the demo waits until the effect is visible everywhere, and prints how long
+// that took. Run it with "make demo".
 //
 // The program that the replicas run is in replica.go; the steps of the demo are in steps.go.
 package main
@@ -43,8 +43,8 @@ func main() {
 	}
 }
 
-// run does the steps one after the other and leaves neither a process nor, unless keep is set, a
-// file behind.
+// run runs the steps in order. It then stops all processes, and deletes their files unless keep is
+// set.
 func run(ctx context.Context, out io.Writer, steps []step, keep bool) error {
 	dir, err := os.MkdirTemp("", "kith-demo-")
 	if err != nil {

@@ -2,7 +2,7 @@
 //
 //	curl -X POST localhost:8080/acme
 //
-// The counts of each shard are in its journal. Each visit that was answered counts once, also when
+// The counts of each shard are in its journal. Each visit that was answered counts once, even if
 // replicas are killed.
 package main
 
@@ -54,7 +54,7 @@ func run(r *replica.Replica, addr string) error {
 // counts is the state of a shard: the visits of each of its keys.
 type counts map[string]int
 
-// visit is the event that changes it.
+// visit is the event that changes the counts.
 type visit struct{ Key string }
 
 func (c *counts) apply(v visit) int {

@@ -3,10 +3,10 @@
 // A [Disk] is the device. [Disk.Mount] returns the file system of one process:
 //
 //   - [Disk.Kill] kills the process: everything it wrote stays, its locks and open files end.
-//   - [Disk.Crash] is a loss of power. Each unsynced write is kept, dropped or torn at sectors of
-//     512 bytes. Of the unsynced changes to a directory, the first ones are kept and the others
-//     dropped. The file of a dropped name is lost, synced or not. Journaling file systems such as
-//     ext4 and xfs lose less.
+//   - [Disk.Crash] is a loss of power. Each unsynced write is kept, dropped or torn at sectors of 512
+//     bytes. Of the unsynced changes to a directory, the first ones are kept and the others dropped.
+//     If a file's directory entry is dropped, the file is lost, even if it was synced. Journaling
+//     file systems such as ext4 and xfs lose less.
 //   - [Disk.OnOp] sets a function that runs before every operation. It may fail the operation, crash
 //     the disk, or [Disk.Clone] it to test a crash at that point.
 //   - [Disk.Fail] makes operations fail. As on Linux, a failed Sync loses the unsynced data although

@@ -166,8 +166,8 @@ type openDir struct {
 	path string
 }
 
-// OpenDir implements disk.FS. It counts as the kind Open, and the Sync of its result as the kind
-// SyncDir.
+// OpenDir implements disk.FS. For faults, it counts as an Open operation, and Sync on the result
+// counts as a SyncDir operation.
 func (m *mount) OpenDir(dir string) (disk.Dir, error) {
 	err := m.d.do(m.life, Open, dir, func(fault error) error {
 		if fault == nil && m.d.dirs[filepath.Clean(dir)] == nil {

@@ -24,7 +24,7 @@ type ports[S socket] struct {
 	last    uint16
 }
 
-// find returns the socket that receives what is sent to an address, or the zero value.
+// find returns the socket that receives traffic for an address, or the zero value.
 func (p *ports[S]) find(to netip.AddrPort) (found S) {
 	for _, s := range p.sockets {
 		if at := s.bound(); at.Port() == to.Port() && (at.Addr() == to.Addr() || at.Addr().IsUnspecified()) {

@@ -49,9 +49,9 @@ func (h *Host) SetDNS(dns DNS) {
 	h.lookups.cond.Broadcast()
 }
 
-// Resolve returns the addresses of a host: an IP address itself, those that [Network.SetName] gave
-// a name, or the loopback address for localhost. An unknown name is a *net.DNSError with
-// IsNotFound. Of all faults, only [Host.SetDNS] affects it.
+// Resolve returns the addresses of a host. An IP address resolves to itself, a name to the addresses
+// from [Network.SetName], and localhost to the loopback address. An unknown name is a *net.DNSError
+// with IsNotFound. Of all faults, only [Host.SetDNS] affects it.
 func (h *Host) Resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (h *Host) Resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 }
 
-// awaitDNSLocked waits while the host's DNS is silent, and returns why it gives no answer.
+// awaitDNSLocked waits while the host's DNS is silent, and returns an error if the lookup must fail.
 func (h *Host) awaitDNSLocked(ctx context.Context, host string) error {
 	if h.dns.Silent {
 		defer context.AfterFunc(ctx, h.lookups.wake)()

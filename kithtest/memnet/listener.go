@@ -78,9 +78,10 @@ func (l *listener) closeLocked(closeConn func(*conn)) {
 	l.accepts.close()
 }
 
-// Dial opens a TCP connection to "host:port"; host is an address, a name, or empty for this host. It blocks until the
-// other host answers or ctx ends, through cuts and while the other host is off. It fails with ECONNREFUSED where
-// nothing listens, and with EHOSTUNREACH for an address without a [Host].
+// Dial opens a TCP connection to "host:port"; host is an address, a name, or empty for this host. It
+// blocks until the other host answers or ctx ends, even while the path is cut or the other host is
+// off. It fails with ECONNREFUSED where nothing listens, and with EHOSTUNREACH for an address without
+// a [Host].
 //
 // The addresses of a name are tried in order, each with an equal share of the time that ctx has
 // left. If all fail, Dial returns the error of the first address.
@@ -186,7 +187,7 @@ func (h *Host) newConnLocked(to netip.AddrPort) (*conn, error) {
 	return near, nil
 }
 
-// handleSyn is what the far kernel does when a connection is requested.
+// handleSyn simulates the remote kernel's response to a connection request.
 func (c *conn) handleSyn() {
 	l := c.host.tcp.find(c.local)
 	if l == nil || c.proxied && c.net.filters.proxies[c.local] == proxyDead {

@@ -14,16 +14,16 @@ type Conditions struct {
 	// again and arrives late; a Loss of 1 holds streams as a cut does.
 	Loss float64
 
-	// Delay is added to everything, and a random part of Jitter to each packet. So packets can
-	// overtake each other; segments of a stream cannot.
+	// Delay is added to all traffic. Each packet also gets a random extra delay of up to Jitter. So
+	// packets can overtake each other; segments of a stream cannot.
 	Delay, Jitter time.Duration
 
 	// Duplicate is the probability, 0 to 1, that a packet which is not lost arrives twice, each copy
 	// with its own jitter. It does not affect streams.
 	Duplicate float64
 
-	// Bandwidth is the number of bytes a second that all packets and streams of one direction share:
-	// what exceeds it is delayed. 0 means no limit.
+	// Bandwidth is the number of bytes a second that all packets and streams of one direction share.
+	// Traffic beyond that rate is delayed. 0 means no limit.
 	Bandwidth int
 }
 
@@ -49,7 +49,7 @@ type path struct {
 	free   time.Duration // when everything sent so far has left, if the bandwidth is limited
 }
 
-// pathLocked returns the path between two addresses, which need not be those of hosts.
+// pathLocked returns the path between two addresses, which need not belong to hosts.
 func (n *Network) pathLocked(from, to netip.Addr) *path {
 	key := pair{from, to}
 	if n.paths[key] == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/kith-go/kith/internal/testutil/process"
 )
 
-// parentPipe is a file descriptor of started processes. Reading from it ends when the test's process
-// has ended.
+// parentPipe is the file descriptor of a pipe that each started process inherits. A read from it
+// returns when the test's process has ended.
 const parentPipe = 3
 
 // Process is a process that runs the example. Its methods fail the test on errors, and must be called

@@ -26,7 +26,8 @@ const (
 	expiryNotice = 14 * 24 * time.Hour
 )
 
-// chainOf returns the bytes that identify a pair: the key follows from them.
+// chainOf returns the bytes that identify a pair. The certificates are enough, because they determine
+// the key.
 func chainOf(pair *tls.Certificate) []byte { return slices.Concat(pair.Certificate...) }
 
 // Certificate keeps the certificate of a server up to date. It is safe for concurrent use.
@@ -38,7 +39,7 @@ type Certificate struct {
 	latest *tls.Certificate // the last pair that was read; only the goroutine of Follow uses it
 
 	mu    sync.Mutex       // guards the fields below
-	valid *tls.Certificate // what the server presents
+	valid *tls.Certificate // the pair that the server uses
 	err   error            // why the present content of the files is not usable
 }
 
@@ -58,7 +59,7 @@ func IsKeyError(err error) bool {
 	return ok
 }
 
-// Pair returns what the server presents.
+// Pair returns the certificate and key that the server uses.
 func (c *Certificate) Pair() *tls.Certificate {
 	pair, _ := c.current()
 	return pair
@@ -70,7 +71,8 @@ func (c *Certificate) current() (*tls.Certificate, error) {
 	return c.valid, c.err
 }
 
-// Follow applies new content of the files. Call it once. stop ends it, and waits for that.
+// Follow applies new content of the files. Call it once. The function stop ends the watch, and waits
+// until it has ended.
 func (c *Certificate) Follow(ctx context.Context, log *slog.Logger) (stop func()) {
 	c.log = log
 	first, _ := c.current()
@@ -133,7 +135,7 @@ func (c *Certificate) update(err error) {
 	}
 }
 
-// checkFiles logs what is wrong with a certificate that is taken into use.
+// checkFiles logs the problems of a certificate when the server begins to use it.
 func (c *Certificate) checkFiles() {
 	path := cmp.Or(c.keyFile, c.certFile)
 	if mode, ok := modeOf(path); ok && mode&0o007 != 0 { // a group, such as ssl-cert, is common

@@ -17,13 +17,14 @@ import (
 
 const (
 	// tokenSettleTime is how long a token file that is written in place must stay the same. It is
-	// long, because the beginning of a token is a valid token, and a weak one.
+	// long, because a partly written token would be accepted as a valid but weak token.
 	tokenSettleTime = 2 * time.Second
 
 	maxTokenFileSize = 64 << 10
 )
 
-// TokenFile is a token and the file that it is from. Path is "" if it is from elsewhere.
+// TokenFile is a token and the file that it is from. Path is "" if the token does not come from a
+// file.
 type TokenFile struct{ Path, Token string }
 
 // ReadToken returns the token in a file.
@@ -35,7 +36,8 @@ type Server interface {
 	SetTokens(token, readToken string) error
 }
 
-// WarnAboutTokenFile logs what is doubtful about the file that a token came from, if there is one.
+// WarnAboutTokenFile logs a warning if other users can read the token file, or if the token is in
+// quotes. It does nothing if path is "".
 func WarnAboutTokenFile(log *slog.Logger, path, token string) {
 	if path == "" {
 		return
@@ -59,13 +61,14 @@ type Tokens struct {
 // followedToken is the state of one token file.
 type followedToken struct {
 	valid  string // the token that the API accepts
-	wanted string // the token in the file, or valid while the file is not usable
+	wanted string // the token in the file, or the value of valid while the file is not usable
 	err    error  // why the present content is not usable
 }
 
 func newFollowedToken(token string) followedToken { return followedToken{valid: token, wanted: token} }
 
-// Follow passes new tokens in the files to api. stop ends that, and waits for it.
+// Follow passes new tokens in the files to api. The function stop ends the watch, and waits until it
+// has ended.
 func (f *Tokens) Follow(ctx context.Context, api Server, full, read TokenFile, log *slog.Logger) (stop func()) {
 	f.mu.Lock()
 	f.full, f.read = newFollowedToken(full.Token), newFollowedToken(read.Token)
@@ -96,8 +99,8 @@ func (f *Tokens) Follow(ctx context.Context, api Server, full, read TokenFile, l
 	}
 }
 
-// watchedTokenFile describes a file that holds token. Its content is the token, and a line end if
-// the file has one after it.
+// watchedTokenFile describes a file that holds token. The content that it reports is the token,
+// followed by a newline if the file has one after the token.
 func watchedTokenFile(path, token string) filewatch.File {
 	read := func() filewatch.Content {
 		if err := filewatch.CheckRegular(path); err != nil {
@@ -108,7 +111,7 @@ func watchedTokenFile(path, token string) filewatch.File {
 			return filewatch.Content{Path: path, Err: err}
 		}
 
-		text, _ := textfile.ReadFile(path, maxTokenFileSize) // without it, the line end counts as missing
+		text, _ := textfile.ReadFile(path, maxTokenFileSize) // if the read fails, the newline counts as missing
 		if _, rest, _ := bytes.Cut(text, []byte(token)); bytes.ContainsRune(rest, '\n') {
 			token += "\n"
 		}

@@ -1,5 +1,5 @@
-// Package duty has what package forward needs from a node beyond its API. A duty is the lead of a
-// group or the ownership of a shard.
+// Package duty gives package forward access to node internals that the public API does not expose. A
+// duty is the leadership of a group or the ownership of a shard.
 package duty
 
 import (
@@ -12,8 +12,8 @@ import (
 
 // ID names a duty.
 type ID struct {
-	Name         string // of the group or the set
-	Count, Index int    // of the shard; 0 for a group
+	Name         string // name of the group, or of the set of shards
+	Count, Index int    // number of shards, and the shard's index; 0 for a group
 }
 
 // String describes the duty for errors.
@@ -24,7 +24,8 @@ func (id ID) String() string {
 	return fmt.Sprintf("shard %d of %q", id.Index, id.Name)
 }
 
-// Hold is a duty of this node, for one server of requests.
+// Hold lets one server of requests follow a duty that this node has. It signals when the server must
+// stop.
 type Hold struct {
 	ID    ID
 	Token uint64
@@ -33,7 +34,7 @@ type Hold struct {
 	Context context.Context
 	// Moving is closed when an orderly move begins.
 	Moving <-chan struct{}
-	// Ready reports whether requests may begin, apart from the two fields above.
+	// Ready reports whether new requests may begin. The caller must also check Context and Moving.
 	Ready func() bool
 	// Stamp returns the stamp for a handler's calls to shards.
 	Stamp func() origin.Stamp
@@ -45,19 +46,19 @@ type Hold struct {
 	Owned context.Context
 }
 
-// ShardKey finds the Shard in the context of a shard's function.
+// ShardKey is the key under which the Shard is stored in the context of a shard's function.
 type ShardKey struct{}
 
 // Shard is a shard that this node owns.
 type Shard interface {
 	// ID names the shard.
 	ID() ID
-	// Hold marks the shard as loaded. It does not finish draining before the Release.
+	// Hold marks the shard as loaded. The shard does not finish draining until Release is called.
 	Hold() Hold
 }
 
-// Hold returns the duty that ctx belongs to. It reports false unless that has the name and the
-// count of id.
+// Hold returns the duty that ctx belongs to. It reports false unless that duty has the same Name and
+// Count as id.
 func (h *Host) Hold(ctx context.Context, id ID) (Hold, bool) {
 	if id.Count != 0 {
 		s, ok := ctx.Value(ShardKey{}).(Shard)

@@ -13,8 +13,8 @@ const (
 	AtLeastParameter = "at-least"
 )
 
-// AddResult is a kv.AddResult in a reply. The numbers of counters are strings, because many readers
-// of JSON keep only 53 bits of a number.
+// AddResult is a kv.AddResult in a reply. Counter values are encoded as strings, because many JSON
+// parsers keep only 53 bits of a number.
 type AddResult struct {
 	Sum      int64       `json:"sum,string"`
 	Revision kv.Revision `json:"revision"`

@@ -6,9 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// Gate passes the one-way messages that reach a node during its stop. Their senders cannot learn of a
-// failure, so the handlers must work as usual. The gate holds them back while the node's session ends,
-// and they then get another session; see [IsLate].
+// Gate keeps handlers working for one-way messages that reach a node during its stop. The senders of
+// such messages cannot learn of a failure, so the handlers must succeed as usual. The gate holds
+// these late calls back while the node's session ends. Afterwards the calls use a new session; see
+// [IsLate].
 //
 // The zero value passes all calls unchanged. It is safe for concurrent use.
 type Gate struct {
@@ -37,8 +38,8 @@ func (g *Gate) Begun() bool { return g.begun.Load() }
 // Used reports whether there has been a late call.
 func (g *Gate) Used() bool { return g.used.Load() }
 
-// Enter blocks while the gate is paused, or until ctx ends. It returns the context for a late call,
-// after which the caller calls Exit.
+// Enter blocks while the gate is paused, or until ctx ends. It returns the context for a late call.
+// The caller must call Exit when that call ends.
 func (g *Gate) Enter(ctx context.Context) context.Context {
 	g.used.Store(true)
 

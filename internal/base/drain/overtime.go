@@ -8,10 +8,10 @@ import (
 	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
-// Overtime runs the steps of a stop, which may continue for a while after its context has ended.
+// Overtime gives the steps of a stop some extra time after the stop's context has ended.
 type Overtime struct {
 	ctx    context.Context
-	ended  func() time.Time // when ctx has ended; call it only after that
+	ended  func() time.Time // returns the time at which ctx ended; call it only after ctx has ended
 	forget func() bool
 }
 
@@ -22,9 +22,9 @@ func NewOvertime(ctx context.Context) *Overtime {
 	return &Overtime{ctx: ctx, ended: ended, forget: context.AfterFunc(ctx, func() { ended() })}
 }
 
-// Run calls step with a context that ends the duration extra after the stop's context, and has the
-// same values and cause. If that time has already passed, step gets a context that has ended. Run
-// returns the cause if the step has run out of time.
+// Run calls step with a context that outlasts the stop's context by extra. That context has the same
+// values and cause as the stop's context. If that time has already passed, step gets a context that
+// has ended. Run returns the cause if the step has run out of time.
 func (o *Overtime) Run(extra time.Duration, step func(context.Context)) error {
 	var timer sync.WaitGroup
 	defer timer.Wait()

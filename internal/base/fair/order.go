@@ -77,7 +77,7 @@ func (s *span) add(d time.Duration) {
 
 func (s *span) isHasty(d time.Duration) bool { return d <= s.longest*2/3 }
 
-// streak is the time from the first to the last wasted call since an answer.
+// streak holds the times of the first and the last wasted call since a call was last answered.
 type streak struct{ first, last time.Time }
 
 // Answered notes that a call has ended while its caller waited.
@@ -91,7 +91,7 @@ func (o *Order) Answered(arrived, started, now time.Time) {
 	o.overload.failing = streak{}
 }
 
-// GaveUp notes that a caller has left without an answer. started is zero if the call had no turn.
+// GaveUp notes that a caller has left without an answer. started is zero if the call never started.
 func (o *Order) GaveUp(arrived, started, left time.Time) {
 	v, waited, wasted := &o.overload, left.Sub(arrived), !started.IsZero()
 	if wasted && left.Sub(started) > waited*3/4 { // the call was slow, not the queue

@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// Queue gives each lane in which items wait the same number of bytes (weighted fair queueing). The
-// next item is the one that would be finished first if all lanes were served at once, so a small
-// item in an idle lane passes the large items of other lanes. A lane keeps its order, unless GaveUp
-// is called for it. The zero value is empty. It is not safe for concurrent use.
+// Queue keeps one busy lane from starving the others. It serves the same number of bytes from each
+// lane that has waiting items (weighted fair queueing). The next item is the one that would be
+// finished first if all lanes were served at once, so a small item in an idle lane passes the large
+// items of other lanes. A lane keeps its order, unless GaveUp is called for it. The zero value is
+// empty. It is not safe for concurrent use.
 type Queue[K comparable, V any] struct {
 	lanes map[K]*lane[K, V] // none is empty
 	turns turns[K, V]
-	// served is the bytes that a lane would have got if it had always been busy.
+	// served is the number of bytes that a lane would have been served if it had always been busy.
 	served     int64
 	len, bytes int
 }
@@ -26,10 +27,10 @@ type Item[K comparable, V any] struct {
 	Lane K
 	// Size is in bytes.
 	Size int
-	// Arrived is when its caller began to wait.
+	// Arrived is when the item's caller began to wait.
 	Arrived time.Time
 
-	started      time.Time // zero until it is taken
+	started      time.Time // zero until the item is taken
 	in           *lane[K, V]
 	older, newer *Item[K, V]
 }
@@ -137,7 +138,7 @@ func (q *Queue[K, V]) Remove(it *Item[K, V]) {
 	delete(q.lanes, it.Lane)
 }
 
-// Answered notes that the caller of an item that was taken has its answer. See Order.
+// Answered notes that an item that was taken has been answered while its caller waited. See Order.
 func (q *Queue[K, V]) Answered(it *Item[K, V], now time.Time) {
 	if l := q.lanes[it.Lane]; l != nil {
 		l.order.Answered(it.Arrived, it.started, now)
@@ -152,7 +153,8 @@ func (q *Queue[K, V]) GaveUp(it *Item[K, V], now time.Time) {
 }
 
 // Excess returns nil if the queue is within the limits. Otherwise it returns the item to refuse: the
-// newest of the lane that uses most of the exceeded limit.
+// newest item of the largest lane. Lanes are compared by length if maxLen is exceeded, and otherwise
+// by bytes.
 func (q *Queue[K, V]) Excess(maxLen, maxBytes int) *Item[K, V] {
 	if q.len == 0 || q.len <= maxLen && q.bytes <= maxBytes {
 		return nil

@@ -1,7 +1,8 @@
 // Package filewatch follows files and directories. One loop polls them, and notifications of the
 // system (fsnotify) wake it early.
 //
-// [Follow] delivers the content of a file when it is complete. [Watcher] only says when to look.
+// [Follow] delivers the content of a file when it is complete. [Watcher] only signals when to check
+// the files.
 //
 // Notifications cover each file and its directory. The next poll finds all other changes: a link in
 // another directory, or a write to a network file system. Polling is faster while there are no

@@ -17,8 +17,8 @@ const (
 	// content. If none arrives, the file was moved there.
 	createDelay = 50 * time.Millisecond
 
-	// errorDelay is the least time for which an error must last. Editors remove a file for a moment
-	// when they save it.
+	// errorDelay is how long an error must last at least before Follow reports it. Editors remove a
+	// file for a moment when they save it.
 	errorDelay = 200 * time.Millisecond
 
 	forever = time.Duration(math.MaxInt64)
@@ -93,12 +93,13 @@ func Follow(ctx context.Context, file File) iter.Seq[Content] {
 	}
 }
 
-// follower is one range over the result of Follow. Known is the content that it delivered last.
+// follower is the state of one range loop over the result of Follow. Its field Known holds the
+// content that was delivered last.
 type follower struct {
 	File
 	watcher *Watcher
 
-	infos  []fs.FileInfo // of Paths before the last read; nil for missing files
+	infos  []fs.FileInfo // state of Paths before the last read; nil for missing files
 	readAt time.Time
 
 	pending *Content      // content that differs from Known; nil if the file is unchanged
@@ -106,7 +107,7 @@ type follower struct {
 	delay   time.Duration // how long pending must stay unchanged
 }
 
-// look reads the file, and updates what is pending.
+// look reads the file, and updates the pending content.
 func (f *follower) look() {
 	if !f.mustRead() {
 		return

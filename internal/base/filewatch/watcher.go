@@ -23,8 +23,8 @@ const (
 	// finished by then, and slower writers cause only one read for many writes.
 	writePause = 20 * time.Millisecond
 
-	// After maxNoise notifications about other files between two looks, a Watcher only polls, for
-	// busyTime.
+	// If maxNoise notifications about other files arrive between two checks, a Watcher turns
+	// notifications off for busyTime, and only polls.
 	maxNoise = 1000
 	busyTime = 20 * time.Second
 )
@@ -34,11 +34,12 @@ type Config struct {
 	// Paths need not exist, and may go through symbolic links.
 	Paths []string
 
-	// Subdirs, if not nil, makes Paths directories. Their entries are watched, and the entries of
-	// the subdirectories whose names it accepts. Writes to those entries are ignored.
+	// Subdirs, if not nil, means that Paths are directories. The Watcher watches their entries, and
+	// also the entries of each subdirectory for which Subdirs returns true. Writes to those entries
+	// are ignored.
 	Subdirs func(name string) bool
 
-	// Poll is the longest time between two looks. 0 means 2 s.
+	// Poll is the longest time between two checks. 0 means 2 s.
 	Poll time.Duration
 
 	// FastPoll replaces Poll, if it is shorter, while there are no notifications. 0 means Poll.
@@ -50,7 +51,8 @@ type Config struct {
 	open func() (*fsnotify.Watcher, error) // nil means fsnotify.NewWatcher
 }
 
-// Watcher says when to look at files. It is not safe for concurrent use.
+// Watcher signals when files may have changed, so that its caller can check them. It is not safe for
+// concurrent use.
 type Watcher struct {
 	cfg Config
 
@@ -58,19 +60,19 @@ type Watcher struct {
 	watching bool              // system watches a directory
 	nextArm  time.Time         // polls do not renew the watches before this time
 
-	// The goroutine that the field receiving tracks writes these fields.
+	// The goroutine that receives notifications writes these fields.
 	receiving sync.WaitGroup
 	wake      chan struct{} // capacity 1
 	latest    atomic.Int32  // the origin that Wait has not taken yet
-	noise     atomic.Int32  // notifications about other files since the last look
+	noise     atomic.Int32  // notifications about other files since the last check
 
 	lookedAt time.Time // when Wait last returned true
-	notified bool      // a notification was the reason
-	origin   origin    // of the content at that time
+	notified bool      // Wait last returned because of a notification
+	origin   origin    // how the content had been changed at that time
 }
 
-// New returns a Watcher that notices all changes from now on. The caller looks at the files, calls
-// [Watcher.Wait] before each further look, and [Watcher.Close] at the end.
+// New returns a Watcher that notices all changes from now on. The caller checks the files, and calls
+// [Watcher.Wait] before each further check. It calls [Watcher.Close] at the end.
 func New(cfg Config) *Watcher {
 	cfg.Poll = cmp.Or(cfg.Poll, defaultPoll)
 	cfg.FastPoll = min(cmp.Or(cfg.FastPoll, cfg.Poll), cfg.Poll)
@@ -131,7 +133,8 @@ func (w *Watcher) Wait(ctx context.Context, limit time.Duration) bool {
 	return true
 }
 
-// arm renews the watches, which follow inodes and not names. What fails is left to polling.
+// arm renews the watches, which follow inodes and not names. Polling covers the paths that cannot be
+// watched.
 func (w *Watcher) arm() {
 	w.nextArm = time.Now().Add(w.cfg.Poll)
 	if w.cfg.NoEvents {
@@ -163,7 +166,7 @@ func (w *Watcher) arm() {
 // addTree watches dir and the chosen subdirectories, and reports whether all are watched.
 func (w *Watcher) addTree(dir string) bool {
 	all := w.system.Add(dir) == nil
-	entries, _ := os.ReadDir(dir) // the caller finds the error when it looks
+	entries, _ := os.ReadDir(dir) // the caller gets the same error when it reads dir
 	for _, e := range entries {
 		if e.IsDir() && w.cfg.Subdirs(e.Name()) {
 			all = w.system.Add(filepath.Join(dir, e.Name())) == nil && all

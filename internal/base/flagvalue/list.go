@@ -1,4 +1,5 @@
-// Package flagvalue has the values of flags that the commands share: lists as people type them.
+// Package flagvalue provides the flag types that the commands share. They parse lists in the forms
+// that people type.
 //
 // All lists follow the same rules. Commas and line ends separate the items, space around them is
 // ignored, an item in double quotes may contain commas, and a repeated flag adds to the list.
@@ -14,7 +15,8 @@ import (
 	"github.com/kith-go/kith/internal/base/textfile"
 )
 
-// Split returns the items of a list, and none for "". It fails if any other text has no item.
+// Split returns the items of a list, and no items for "". It fails if the text is not empty but
+// contains no item.
 func Split(text string) (items []string, err error) {
 	r := csv.NewReader(strings.NewReader(textfile.Trim(text)))
 	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
@@ -39,7 +41,7 @@ func Split(text string) (items []string, err error) {
 // list is the value of every flag for a list.
 type list struct {
 	add   func(item string) error
-	empty error // for the value ""; nil accepts it
+	empty error // the error for the value ""; nil accepts ""
 }
 
 // Set implements [pflag.Value].
@@ -63,11 +65,12 @@ func (*list) String() string { return "" }
 // Type implements [pflag.Value].
 func (*list) Type() string { return "stringSlice" }
 
-// List returns a value that appends to *p. It accepts "", as from a variable that is not set.
+// List returns a value that appends to *p. It accepts "", which is what an unset shell variable
+// expands to.
 func List(p *[]string) pflag.Value { return &list{add: appendTo(p)} }
 
-// AllowList is [List] for a flag without which everything is allowed. It refuses "", so that a
-// variable that is not set does not lift the restriction.
+// AllowList is [List] for a flag that restricts something, and allows everything when it is omitted.
+// It refuses "", so that a variable that is not set does not lift the restriction.
 func AllowList(p *[]string) pflag.Value {
 	return &list{add: appendTo(p), empty: errors.New("the list is empty: give a name, or omit the flag to allow all")}
 }

@@ -29,7 +29,7 @@ func NewWriter(out io.Writer, prefix string) *Writer {
 // SetEscapeHTML works like the same method of [json.Encoder].
 func (w *Writer) SetEscapeHTML(on bool) { w.encoder.SetEscapeHTML(on) }
 
-// Add writes an element. It returns the error of its encoding or of the write.
+// Add writes an element. It returns an error if encoding or writing fails.
 func (w *Writer) Add(element any) error {
 	separator := "[\n"
 	if w.begun {

@@ -16,6 +16,6 @@ const (
 	RaftRound = RoundTrip - 1
 	// RaftWrite is a write within those loops: two rounds, and an fsync in each.
 	RaftWrite = 2 * (RaftRound + 1)
-	// Commit is a write or a linearizable read, from its caller and back.
+	// Commit is a write or a linearizable read, from the call until its result.
 	Commit = RaftWrite + 2
 )

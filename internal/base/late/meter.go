@@ -72,8 +72,9 @@ const (
 	window = 8
 )
 
-// Meter has the scheduling delay of one node, and what other nodes have reported. It is safe for
-// concurrent use, and only Run, Queue and Yield block. A nil Meter knows of no delay.
+// Meter lets time-outs allow for busy nodes. It measures the scheduling delay of one node, and stores
+// the delays that other nodes have reported. It is safe for concurrent use, and only Run, Queue and
+// Yield block. A nil Meter reports no delay.
 type Meter struct {
 	simulated func(context.Context)
 	created   time.Time
@@ -143,8 +144,8 @@ func (m *Meter) Peak() time.Duration {
 	return max(m.overdue(), time.Duration(m.highest.Load()))
 }
 
-// Delay returns this node's scheduling delay: the highest that two recent probes have shown. So one
-// pause of the process does not count.
+// Delay returns this node's scheduling delay: the highest delay that at least two recent probes have
+// reached. So one pause of the process does not count.
 func (m *Meter) Delay() time.Duration {
 	if m == nil {
 		return 0

@@ -12,7 +12,7 @@ import (
 const (
 	// minNotice is the least delay that matters to a time-out.
 	minNotice = 100 * time.Millisecond
-	// maxUnconfirmed limits a notice that rests on one probe.
+	// maxUnconfirmed limits a notice that is based on a single probe.
 	maxUnconfirmed = time.Second
 )
 

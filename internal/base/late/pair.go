@@ -9,8 +9,8 @@ import (
 // sends them to random members, from an observer to about seven each second.
 const maxNoticed = 8
 
-// Pair has the time-outs of a [Meter] for an exchange with one other node. In a small cluster a late
-// third node does not extend them, so use it to detect failures.
+// Pair computes the time-outs of a [Meter] for an exchange with one other node. Use it to detect
+// failures: in a small cluster, a late third node does not extend these time-outs.
 type Pair struct {
 	meter *Meter
 	other string

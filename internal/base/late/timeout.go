@@ -18,7 +18,7 @@ func (m *Meter) Allow(timeout time.Duration, hops int) time.Duration {
 }
 
 // AfterFunc calls f in its own goroutine as soon as the time since this call exceeds the current
-// result of Allow. stop reports whether it has prevented that.
+// result of Allow. The function stop cancels the call, and reports whether it was in time.
 func (m *Meter) AfterFunc(timeout time.Duration, hops int, f func()) (stop func() bool) {
 	return afterFunc(timeout, func() time.Duration { return m.Allow(timeout, hops) }, f)
 }
@@ -62,7 +62,7 @@ func (m *Meter) WithTimeout(ctx context.Context, timeout time.Duration, hops int
 	return m.WithTimeoutCause(ctx, timeout, hops, context.DeadlineExceeded)
 }
 
-// WithTimeoutCause is WithTimeout with the cause that the context has after the time-out.
+// WithTimeoutCause is WithTimeout with a custom cause for the time-out.
 func (m *Meter) WithTimeoutCause(ctx context.Context, timeout time.Duration, hops int, cause error) (context.Context, context.CancelFunc) {
 	if m == nil {
 		return context.WithTimeoutCause(ctx, timeout, cause)

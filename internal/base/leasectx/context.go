@@ -12,7 +12,8 @@ package leasectx
 
 import "context"
 
-// New returns ctx with methods Err and Done that first call expire, until ctx has ended.
+// New returns ctx with the methods Err and Done wrapped: they first call expire, unless ctx has
+// ended.
 //
 // If the lease has run out, expire must cancel ctx or an ancestor, even if another goroutine has
 // begun to do so: only a call of cancel waits until all children have ended. expire runs
@@ -46,7 +47,7 @@ func WithCancelCause(parent context.Context) (context.Context, context.CancelCau
 	return Inherit(ctx), cancel
 }
 
-// ancestorKey finds the nearest *leaseContext.
+// ancestorKey is the context key for the nearest *leaseContext.
 type ancestorKey struct{}
 
 type leaseContext struct {

@@ -62,7 +62,7 @@ type entry struct {
 // Wrap returns a logger that passes its records to the program's logger through a queue. The values
 // of their attributes are read later; only slices are copied.
 //
-// If log has a queue already, Wrap returns log and that queue, which Close then leaves to its owner.
+// If log has a queue already, Wrap returns log and that queue, and Close on the result does nothing.
 func Wrap(log *slog.Logger) (*slog.Logger, *Queue) {
 	if h, ok := log.Handler().(*handler); ok {
 		return log, &Queue{queue: h.queue, shared: true}
@@ -77,8 +77,8 @@ func Wrap(log *slog.Logger) (*slog.Logger, *Queue) {
 	return slog.New(&handler{queue: q, target: q.root}), &Queue{queue: q}
 }
 
-// enabled reports whether a record of this level may be wanted. When the handler was last asked
-// long ago, an idle queue takes any record, so that the writer asks again.
+// enabled reports whether a record of this level may be wanted. If the cached levels are outdated, an
+// idle queue accepts a record of any level, so that the writer asks the handler again.
 func (q *queue) enabled(level slog.Level) bool {
 	return int64(level) > q.disabled.Load() || int64(time.Since(q.start)) >= q.askAgain.Load()
 }
@@ -127,8 +127,8 @@ func (q *queue) askLevels() {
 	q.askAgain.Store(math.MaxInt64) // the writer asks before each record
 }
 
-// next removes the entry that was written, and returns the entry to write now, nil if there is
-// none. A gap in the log is an entry of its own.
+// next removes the entry that was written, and returns the entry to write now, nil if there is none.
+// If records were dropped after the written entry, next first returns a warning about them.
 func (q *queue) next() *entry {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -184,8 +184,9 @@ func (q *Queue) Flush() bool {
 	}
 }
 
-// Close is Flush, and drops the records that are left: their destination may be gone when the
-// handler returns. A call of the handler that blocks is left behind. The logger remains usable.
+// Close calls Flush, and then drops the remaining records, because their destination may be gone when
+// the handler returns. Close does not wait any longer for a handler that blocks. The logger remains
+// usable.
 func (q *Queue) Close() {
 	if q.shared || q.Flush() {
 		return

@@ -12,8 +12,8 @@ import (
 // UTF-8, UTF-16 with a byte order mark, and the line ends LF, CR LF and CR. It does not modify data,
 // but the result may share its memory. Errors are of type [*Error].
 //
-// Text with bytes that are not UTF-8, as in Latin-1, gives an error that matches [ErrNotUTF8]. In
-// that case alone the text is returned too, with those bytes unchanged, so that a caller can
+// Text with bytes that are not UTF-8, as in Latin-1, gives an error that matches [ErrNotUTF8]. Only
+// in that case does Decode also return the text, with those bytes unchanged, so that a caller can
 // tolerate them in comments.
 func Decode(data []byte) ([]byte, error) {
 	const problem, hint = "the text is not UTF-8", "save the file as UTF-8 plain text"

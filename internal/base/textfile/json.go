@@ -13,12 +13,12 @@ import (
 )
 
 // CheckJSON checks that a decoded text is one JSON value in which no object has a field twice;
-// encoding/json would silently keep the last. Errors are of type [*Error], and those about repeated
+// encoding/json would silently keep the last. Errors are of type [*Error], and errors about repeated
 // fields match [ErrRepeated].
 //
 // Names that differ only in case count as repeated, because encoding/json matches them to the same
-// field of a struct. For objects that are decoded into maps, pass the names of the fields that hold
-// them as caseSensitive: at any depth below those fields, only identical names are repeated.
+// field of a struct. For objects that are decoded into maps, list the fields that hold these objects
+// in caseSensitive. At any depth below those fields, only identical names count as repeated.
 func CheckJSON(text []byte, caseSensitive ...string) error {
 	if err := CheckJSONSyntax(text); err != nil {
 		return err
@@ -51,8 +51,8 @@ func CheckJSONSyntax(text []byte) error {
 	return errorAt(text, at, "not JSON: "+problem, hint, err)
 }
 
-// CheckJSONStart checks that the first bytes of a file, as they were saved, can begin one JSON
-// value. Its errors are those of [Decode] and [CheckJSONSyntax].
+// CheckJSONStart checks that the first bytes of a file, as they were saved, can begin one JSON value.
+// It returns the same errors as [Decode] and [CheckJSONSyntax].
 func CheckJSONStart(data []byte) error {
 	const longestCut = 3 // bytes of an incomplete character
 
@@ -74,8 +74,9 @@ func beginsJSON(text []byte) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || err == nil && json.Valid(text)
 }
 
-// offendingByte returns the offset of the first byte with which text cannot be JSON. Depending on
-// the release of Go, the error points behind that byte, its character or its escape sequence.
+// offendingByte returns the offset of the first byte that makes text invalid JSON. Depending on the
+// release of Go, syntax.Offset points after that byte, after its character, or after its escape
+// sequence.
 func offendingByte(text []byte, syntax *json.SyntaxError) int {
 	at := min(int(syntax.Offset), len(text)-1)
 	for !beginsJSON(text[:at]) {

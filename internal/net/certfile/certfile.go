@@ -23,8 +23,8 @@ import (
 // maxFileSize limits a file, in bytes.
 const maxFileSize = 4 << 20
 
-// Reader reads files. Each call reads a regular file once, so it sees a renewed certificate. A pipe
-// is read by the first call alone, which blocks for up to five seconds; later calls use what it got.
+// Reader reads files. Each call reads a regular file once, so it sees a renewed certificate. Only the
+// first call reads a pipe, and blocks for up to five seconds. Later calls reuse the pipe's content.
 //
 // The zero value is ready for use. A Reader is safe for concurrent use after the first call for
 // each path.

@@ -1,5 +1,5 @@
-// Package httpstream has what the packages transport and forward share about the streams that carry
-// forwarded HTTP requests.
+// Package httpstream holds the definitions that packages transport and forward share for the streams
+// that carry forwarded HTTP requests.
 package httpstream
 
 import (
@@ -11,8 +11,8 @@ import (
 // Package transport keeps clients out, and limits their memory.
 const Subject = "kith.http"
 
-// ErrStopping is the refusal of a peer that has begun to stop. Other streams get
-// transport.ErrUnreachable for that.
+// ErrStopping means that the peer has refused the stream because it has begun to stop. Streams with
+// other subjects get transport.ErrUnreachable in that case.
 var ErrStopping = errors.New("it is stopping")
 
 type endKey struct{}
@@ -22,18 +22,19 @@ type end struct {
 	report context.CancelCauseFunc
 }
 
-// WithEnd returns a context through which a stream reports that it gets no more data, even if some is
-// unread. Pass it to OpenStream. The handlers of Subject get such a context.
+// WithEnd returns a context through which a stream reports that no more data will arrive, even if it
+// still has unread data. Pass it to OpenStream. The handlers of Subject get such a context.
 func WithEnd(ctx context.Context) context.Context {
 	ended, report := context.WithCancelCause(context.Background())
 	return context.WithValue(ctx, endKey{}, end{ended, report})
 }
 
-// Ended returns a context that ends with that report. Its cause is io.EOF, or the error of the stream.
-// ctx must be from WithEnd.
+// Ended returns a context that ends when the stream reports its end; see [WithEnd]. Its cause is
+// io.EOF, or the error of the stream. ctx must be from WithEnd.
 func Ended(ctx context.Context) context.Context { return ctx.Value(endKey{}).(end).ended }
 
-// Reporter returns the function that makes the report, or nil if ctx is not from WithEnd.
+// Reporter returns the function with which a stream reports its end, or nil if ctx is not from
+// WithEnd.
 func Reporter(ctx context.Context) context.CancelCauseFunc {
 	e, _ := ctx.Value(endKey{}).(end)
 	return e.report

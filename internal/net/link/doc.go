@@ -19,23 +19,24 @@
 //
 //	"KITH" | length, 2 bytes, big endian | JSON, at most 4 KiB
 //
-// The magic bytes tell a node without a key, a node with one, and another program
-// apart, so that each has its own error.
+// The magic bytes distinguish a node without a key, a node with a key, and another program, so that
+// each case has its own error.
 //
 // Handshakes have a deadline, and their number is limited, also per address.
 //
 // # Members
 //
-// A node that belongs to a cluster sends the cluster's ID and its Raft ID in hello and welcome ([Link.Bind]). The
-// listener accepts Raft and Snapshot connections only between members of one cluster that mean each other, and the
-// dialler checks the welcome (S2). Before bootstrap there are only Probe, Gossip and Bootstrap (S1).
+// A node that belongs to a cluster sends the cluster's ID and its Raft ID in hello and welcome
+// ([Link.Bind]). The listener accepts Raft and Snapshot connections only from a member of its own
+// cluster that has asked for the listener's Raft ID. The dialler checks the welcome in the same way
+// (S2). Before bootstrap there are only Probe, Gossip and Bootstrap (S1).
 //
 // # Host names
 //
 // A link remembers where it has seen the members of its cluster ([AddressBook]). If a member's host
-// name does not lead to it within a quarter of a second, these addresses are tried too, so that the
-// cluster survives a DNS that is down or stale. With [Call.Follow] the same holds for an IP address,
-// after a second, if the member advertises another one or has last answered elsewhere.
+// name does not lead to the member within a quarter of a second, these addresses are tried too, so
+// that the cluster survives a DNS that is down or stale. With [Call.Follow] the same holds for an IP
+// address, after a second, if the member advertises another one or has last answered elsewhere.
 //
 // # Frames
 //
@@ -47,8 +48,9 @@
 // cluster's ID. A frame with another tag or member ends the connection before Raft sees it (S2). [FrameReader] reads
 // frames, [Pipe] keeps a connection up and writes them.
 //
-// A pipe goes one way: each of two members dials the other for what it has to send. So there are no simultaneous
-// connections to choose from, and each side notices at once when the other one dies.
+// A pipe carries frames in one direction: each member dials its own connection for the frames that it
+// sends. So there are no simultaneous connections to choose from, and each side notices at once when
+// the other one dies.
 //
 // # Packets
 //

@@ -23,7 +23,8 @@ func tune(_, _ string, c syscall.RawConn) error {
 	})
 }
 
-// extendTCPTimeout sets the time-out of a socket that has one to tcpTimeout plus extra, best effort.
+// extendTCPTimeout sets a socket's time-out to tcpTimeout plus extra. It skips a socket without a
+// time-out, and ignores errors.
 func extendTCPTimeout(conn net.Conn, extra time.Duration) {
 	raw := rawConn(conn)
 	if raw == nil {
@@ -36,8 +37,8 @@ func extendTCPTimeout(conn net.Conn, extra time.Duration) {
 	})
 }
 
-// unsent returns a function that returns how many bytes the kernel holds that the peer has not
-// acknowledged; nil if conn is not a socket. It is not safe for concurrent use.
+// unsent returns a function that counts the bytes in the kernel that the peer has not acknowledged.
+// It returns nil if conn is not a socket. The function is not safe for concurrent use.
 func unsent(conn net.Conn) func() (int, error) {
 	raw := rawConn(conn)
 	if raw == nil {
@@ -45,7 +46,7 @@ func unsent(conn net.Conn) func() (int, error) {
 	}
 	var n int32
 	var errno syscall.Errno
-	query := func(fd uintptr) { // a raw system call for the reason given at socket
+	query := func(fd uintptr) { // a raw system call for the reason given in the comment of socket
 		_, _, errno = syscall.RawSyscall(syscall.SYS_IOCTL, fd, unix.SIOCOUTQ, uintptr(unsafe.Pointer(&n)))
 	}
 	return func() (int, error) {

@@ -1,5 +1,6 @@
 // Package sockowner asks the kernel which user has the other end of a TCP connection. Loopback keeps
-// other machines away from a node without a cluster key, but not the other users of its own.
+// other machines away from a node without a cluster key, but it does not keep away other users of the
+// same machine.
 //
 // This process's effective user and root are trusted. The kernel knows only the sockets of this
 // network namespace, and numbers users as this user namespace does.
@@ -41,8 +42,8 @@ func CheckCaller(local, remote string) error {
 }
 
 // CheckServer returns nil if the listener that this process has dialed is trusted, or is not on
-// loopback. Another user could otherwise take the port of a stopped node. It asks about the listener,
-// because a connection has no owner until it is accepted.
+// loopback. Another user could otherwise take the port of a stopped node. CheckServer asks about the
+// listener, because a connection has no owner until it is accepted.
 func CheckServer(remote string) error {
 	theirs := parse(remote)
 	if !theirs.Addr().IsLoopback() {
@@ -56,8 +57,8 @@ func CheckServer(remote string) error {
 	return fmt.Errorf("%w: %s", err, Rule)
 }
 
-// CheckOwnPort returns nil if the kernel knows a listener of this process, so that it will also know
-// the callers. Errors match ErrUnknown.
+// CheckOwnPort returns nil if the kernel knows a listener of this process, which shows that the
+// kernel will also know the sockets of callers. Errors match ErrUnknown.
 func CheckOwnPort(local string) error {
 	ours := parse(local)
 	if ours.IsValid() {
@@ -68,12 +69,13 @@ func CheckOwnPort(local string) error {
 	return fmt.Errorf("%w: it does not list this node's port %s", ErrUnknown, local)
 }
 
-// socketID identifies a socket by its two addresses. That of a listener has no remote one.
+// socketID identifies a socket by its two addresses. A listener has no remote address.
 type socketID struct{ local, remote netip.AddrPort }
 
 func (id socketID) listens() bool { return !id.remote.IsValid() }
 
-// socket is what the kernel says about a socket. The zero value means that there is none.
+// socket is the kernel's information about a socket. The zero value means that the socket does not
+// exist.
 type socket struct {
 	user uint32
 	// inode is 0 if no process has the socket. The kernel then reports root as its user.

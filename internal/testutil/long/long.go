@@ -28,8 +28,8 @@ func Test(t testing.TB) {
 // BriefVariable names the environment variable that switches costly tests off, with the value 1.
 const BriefVariable = "BRIEF_TESTS"
 
-// Costly is like [Test], and also skips t in CI, which has a budget; the release check runs it. Call
-// it instead of Test in a test that computes for more than about three seconds, unless
+// Costly is like [Test], and also skips t in CI, which has a time budget. The release check runs such
+// tests. Call it instead of Test in a test that computes for more than about three seconds, unless
 // internal/mutation relies on the test to catch a safety bug.
 func Costly(t testing.TB) {
 	t.Helper()

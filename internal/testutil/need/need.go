@@ -36,7 +36,8 @@ func Pyzmq(t testing.TB) string {
 	return ""
 }
 
-// Missing ends the test because what is not installed. Call it from the test's goroutine.
+// Missing ends the test because a program or library is not installed. The argument what names it.
+// Call it from the test's goroutine.
 func Missing(t testing.TB, what, debianPackage string) {
 	t.Helper()
 	long.Test(t)

@@ -1,5 +1,5 @@
-// Package ports reserves ports of the loopback interface for tests, also against the tests of other
-// processes.
+// Package ports reserves ports of the loopback interface for tests. A reservation also holds against
+// tests in other processes.
 //
 // Listening on port 0 and closing the listener does not do that: the system may assign the port
 // again, before the test listens on it or while a node restarts.
@@ -19,8 +19,8 @@ import (
 // ControlOffset is the distance from a reserved port to its control port, as in a peers file.
 const ControlOffset = 1000
 
-// Reserved ports lie below those that systems assign. They are in the even thousands, and their
-// control ports in the odd ones.
+// Reserved ports lie below the range from which systems assign ports. They are in the even thousands,
+// and their control ports in the odd ones.
 const (
 	first = 12000
 	last  = 19999
@@ -64,8 +64,8 @@ func Addr(t testing.TB) string {
 	return loopback(Reserve(t))
 }
 
-// reserve claims a port by binding it for UDP. Only one socket can do that, it does not hinder a
-// listener for TCP, and the system releases it when the process dies.
+// reserve claims a port by binding it for UDP. Only one socket can bind the port that way. The claim
+// does not block a TCP listener, and the system releases the claim when the process dies.
 func reserve(port uint16) (io.Closer, error) {
 	claim, err := net.ListenPacket("udp", loopback(port))
 	if err != nil {

@@ -1,8 +1,8 @@
 // Package process runs real processes for tests and benchmarks.
 //
-// A test calls [Start] for a process in the background, and [Run] or [Try] for a command whose end
-// it waits for. Code without a test calls [Launch]. On Linux, no process outlives the program that
-// has started it, even if that is killed.
+// A test calls [Start] for a process in the background, and [Run] or [Try] to run a command to
+// completion. Code without a test calls [Launch]. On Linux, no process outlives the program that has
+// started it, even if that program is killed.
 package process
 
 import (
@@ -24,7 +24,7 @@ type Process struct {
 
 	cmd   *exec.Cmd
 	ended chan struct{}
-	err   error // of cmd.Wait; set before ended is closed
+	err   error // the result of cmd.Wait; set before ended is closed
 }
 
 // Self returns a command that runs this program again, from any directory.

@@ -11,8 +11,9 @@ import (
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
-// Start is [Launch] for a test, which ends if cmd does not start. At the end of the test, a process
-// that still runs is killed with its group. If the test has failed, the collected output is logged.
+// Start is [Launch] for a test. It fails the test if cmd does not start. At the end of the test, a
+// process that still runs is killed with its group. If the test has failed, the collected output is
+// logged.
 func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
 	p, err := Launch(cmd)
@@ -34,7 +35,7 @@ func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	return p
 }
 
-// Run is [Try] for a test, which ends if cmd fails.
+// Run is [Try] for a test. It fails the test if cmd fails.
 func Run(t testing.TB, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := Try(cmd)
@@ -74,9 +75,9 @@ func (p *Process) AwaitExit(t testing.TB) int {
 	return p.ExitCode()
 }
 
-// Churn runs up to n short processes in the background, one after another, until the test ends.
-// While one starts, it has copies of all files and sockets of the test. The returned context ends
-// after the last one.
+// Churn runs up to n short processes in the background, one after another, until the test ends. While
+// such a process starts, it has copies of all files and sockets of the test. The returned context
+// ends after the last process.
 func Churn(t testing.TB, n int) context.Context {
 	ctx, done := context.WithCancel(t.Context())
 	var starting sync.WaitGroup

@@ -10,10 +10,11 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// names are those of the members, in the order of their Raft IDs. Nodes take them in turn.
+// names lists the names of the members, in the order of their Raft IDs. Nodes take them in turn.
 var names = []string{"alpha", "bravo", "charlie", "delta", "echo", "foxtrot", "golf", "hotel"}
 
-// Cluster is the log and the state that it leads to. Its methods are safe for concurrent use.
+// Cluster holds the simulated log, and the state that results from applying it. Its methods are safe
+// for concurrent use.
 type Cluster struct {
 	limits *statepb.Limits
 
@@ -115,7 +116,8 @@ func (c *Cluster) Advance(d time.Duration) {
 	})
 }
 
-// End ends a session that was not renewed: first its owner's context ends, then what belongs to it (S11).
+// End ends a session that was not renewed: first the context of the session's owner ends, and then
+// the cluster releases everything that belongs to the session (S11).
 func (c *Cluster) End(session uint64) {
 	c.change(func() {
 		for _, n := range c.nodes {
@@ -125,7 +127,7 @@ func (c *Cluster) End(session uint64) {
 	})
 }
 
-// View calls fn with the state that the whole log leads to.
+// View calls fn with the state after the whole log has been applied.
 func (c *Cluster) View(fn func(*state.Machine)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -17,7 +17,8 @@ import (
 	"github.com/kith-go/kith/lock"
 )
 
-// Node is a node's replica. Its methods are safe for concurrent use; set its hooks before the calls that they concern.
+// Node is a node's replica. Its methods are safe for concurrent use; set a hook before the calls that
+// it should affect.
 type Node struct {
 	Name string
 	ID   uint64 // Raft ID
@@ -40,17 +41,17 @@ type Node struct {
 	// Guarded by the cluster's mu.
 	delayed    bool
 	session    replica.Session
-	endContext context.CancelCauseFunc // of the session
+	endContext context.CancelCauseFunc // ends the session's context
 
 	mu          sync.RWMutex // guards the fields below
 	machine     *state.Machine
 	subscribers map[*subscriber]bool
-	calls       []func() // of subscribers, due when no lock is held
+	calls       []func() // subscribers' functions, to be called when no lock is held
 }
 
 // subscriber has either a channel or a function.
 type subscriber struct {
-	name    string // or the prefix, if there is a channel
+	name    string // a prefix if the subscriber has a channel
 	changed chan uint64
 	call    func()
 }
@@ -241,7 +242,7 @@ func (n *Node) subscribe(s *subscriber) (cancel func()) {
 	}
 }
 
-// Subscriptions returns the number of subscriptions, including those of Listen.
+// Subscriptions returns the number of subscriptions, including the listeners that Listen has added.
 func (n *Node) Subscriptions() int {
 	n.mu.RLock()
 	defer n.mu.RUnlock()

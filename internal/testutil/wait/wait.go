@@ -12,8 +12,8 @@ import (
 // would fail anyway.
 const Patience = 2 * time.Minute
 
-// Until blocks until ok returns true, and fails the test after [Patience]. what completes the
-// sentence "timed out waiting until". Call it from the test's goroutine.
+// Until blocks until ok returns true, and fails the test after [Patience]. The argument what
+// completes the sentence "timed out waiting until". Call it from the test's goroutine.
 func Until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	if !Within(Patience, ok) {

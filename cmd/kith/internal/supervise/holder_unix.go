@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// socketVariable has the descriptor of the holder's socket to its watchdog.
+// socketVariable is the environment variable with the file descriptor of the holder's socket to its
+// watchdog.
 const socketVariable = "KITH_WATCHDOG_FD"
 
 // ConnectWatchdog makes this process a holder. Call it once, before starting other processes. When
@@ -29,7 +30,7 @@ func ConnectWatchdog() *Holder {
 	return &Holder{conn: conn, orders: orders, watchdogGroup: group}
 }
 
-// receiveOrders passes on the orders of the watchdog until it ends.
+// receiveOrders passes on the watchdog's orders until the watchdog ends.
 func receiveOrders(conn *os.File, orders chan<- order) {
 	next := make([]byte, 1)
 	for {

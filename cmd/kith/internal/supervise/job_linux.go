@@ -8,10 +8,9 @@ import (
 )
 
 // In a container without an init, kith is process 1, and the kernel makes it the parent of every
-// orphan. Unless it waits for them, each stays a zombie. Orphans become children of the main
+// orphan. An orphan stays a zombie until kith waits for it. Orphans become children of the main
 // thread, while a process that kith starts belongs to the thread that has started it. So the main
-// thread does nothing but wait for its children, and cannot take an exit code that os/exec waits
-// for.
+// thread does nothing but wait for its children, and cannot take an exit code that os/exec waits for.
 
 func init() {
 	if os.Getpid() == 1 {
@@ -19,8 +18,8 @@ func init() {
 	}
 }
 
-// Main runs program and ends the process with its exit code. As process 1 it waits for orphans
-// meanwhile. Call it from the goroutine of main.
+// Main runs program and ends the process with its exit code. If this is process 1, Main also reaps
+// orphans while program runs. Call it from the goroutine of main.
 func Main(program func() int) {
 	if os.Getpid() != 1 {
 		os.Exit(program())
