@@ -12,13 +12,14 @@
 //		…
 //	}
 //
-// The context of each call is its time limit. While the identity service or another service cannot be reached,
-// calls wait and repeat requests that are safe to repeat until their context ends, or for a minute if it has no
-// deadline.
+// The context of each call is its time limit. While the identity service or another service cannot be
+// reached, a call waits, and repeats its request if that is safe. It does so until its context ends,
+// or for a minute if the context has no deadline.
 //
-// Share one client in the whole program. [Client.Service] returns a client of gophercloud for everything that this
-// package has no method for. Package [github.com/kith-go/kith/openstack/cluster] gives a kith cluster its peers, a
-// floating IP and backups. The command kith-openstack does the same from a shell.
+// Share one client in the whole program. [Client.Service] returns a gophercloud client for operations
+// that this package does not cover. Package [github.com/kith-go/kith/openstack/cluster] gives a kith
+// cluster its peers, a floating IP and backups. The command kith-openstack does the same from a
+// shell.
 //
 // # Credentials
 //

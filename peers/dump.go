@@ -11,13 +11,13 @@ import (
 	"github.com/kith-go/kith/internal/base/safefile"
 )
 
-// Dump writes the list to a JSON file, or with an empty path to the file that it was loaded
-// from. It does not validate the list.
+// Dump writes the list to a JSON file. An empty path means the file that the list was loaded from.
+// Dump does not validate the list.
 //
-// The file is replaced atomically and durably, and keeps its permissions; a new file gets 0644 and missing
-// directories get 0755, less the umask. A symbolic link stays, and the file that it names is replaced; a link that
-// another user has made is refused. A single file that is mounted into a container cannot be replaced: it is
-// overwritten in place, and readers may see a part of it.
+// The file is replaced atomically and durably, and keeps its permissions; a new file gets 0644 and
+// missing directories get 0755, minus the umask. A symbolic link stays, and the file that it names is
+// replaced; a link that another user has made is refused. A single file that is mounted into a
+// container cannot be replaced: it is overwritten in place, and readers may see a part of it.
 func (p *Peers) Dump(path string) error {
 	if path == "" {
 		path = p.Source()

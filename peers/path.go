@@ -34,9 +34,10 @@ func Path() string {
 	return systemPath(legacyDir)
 }
 
-// SearchPaths returns the places where [Find] looks for the peers file, most important first: $PEERS_PATH alone if it
-// is set, otherwise the places in the package documentation. Places that cannot exist, such as those below an unset
-// $HOME, are left out. The slice belongs to the caller.
+// SearchPaths returns the places where [Find] looks for the peers file, most important first:
+// $PEERS_PATH alone if it is set, otherwise the places in the package documentation. Places that
+// cannot exist, such as the paths below an unset $HOME, are left out. The slice belongs to the
+// caller.
 func SearchPaths() []string {
 	if path := os.Getenv(envPath); path != "" {
 		return []string{path}
@@ -44,10 +45,10 @@ func SearchPaths() []string {
 	return DefaultPaths()
 }
 
-// Find returns the first of [SearchPaths] that exists, regardless of its content. If there is none, the error names
-// the places and matches [fs.ErrNotExist]; a place that cannot be examined is an error too, rather than skipped,
-// unless it is in a home directory that the process may not search. Unlike [Load], Find looks nowhere else if
-// $PEERS_PATH names no file.
+// Find returns the first of [SearchPaths] that exists, regardless of its content. If there is none,
+// the error names the places and matches [fs.ErrNotExist]. A place that cannot be examined is an
+// error too. Find skips such a place only if it is in a home directory that the process may not
+// search. Unlike [Load], Find looks nowhere else if $PEERS_PATH names no file.
 func Find() (string, error) {
 	paths := SearchPaths()
 	path, err := firstExisting(paths, os.Stat)
@@ -124,7 +125,7 @@ func userPath(dir string) string {
 	return filepath.Join(home, "."+dir, fileName)
 }
 
-// isUserPath reports whether path is one of userPath.
+// isUserPath reports whether path is a result of userPath.
 func isUserPath(path string) bool {
 	dir := filepath.Base(filepath.Dir(path))
 	return dir == "."+kithDir || dir == "."+legacyDir

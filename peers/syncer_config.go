@@ -13,14 +13,16 @@ type SyncerConfig struct {
 	// Token, if not empty, is sent as "Authorization: Bearer TOKEN", in place of a user and password in the URL.
 	// Like APIKey, it does not follow a redirect to another scheme, host or port. Errors do not contain it.
 	Token string
-	// APIKeySource and TokenSource name the settings for APIKey and Token, such as "$PEERS_SYNC_APIKEY". If they
-	// are set, errors mention them after the status 401 or 403 and, without any credential, after 400, 404 or 422.
+	// APIKeySource and TokenSource name the settings for APIKey and Token, such as
+	// "$PEERS_SYNC_APIKEY". If they are set, errors mention them after the status 401 or 403. If the
+	// request had no credential, errors also mention them after 400, 404 or 422.
 	APIKeySource string
 	TokenSource  string
 
-	// Interval is the time between two requests, give or take a tenth. After a failure the first retry comes after an
-	// eighth of it, and each further one after twice as long, up to four intervals, but not before the
-	// server's Retry-After, which counts up to an hour. 0 means one minute.
+	// Interval is the time between two requests, give or take a tenth. After a failure, the first
+	// retry comes after an eighth of the interval. The delay doubles with each further failure, up to
+	// four intervals. A retry also waits for the server's Retry-After, up to an hour. 0 means one
+	// minute.
 	Interval time.Duration
 
 	// Path is the peers file, where the last good list is kept. FallbackDir is the directory for a file peers.json
@@ -31,14 +33,14 @@ type SyncerConfig struct {
 	// cluster.
 	Paths PathChooser
 
-	// AllowShrink accepts a list with less than half the peers of the one before. It must still
-	// overlap with that one; see [Peers.CheckOverlap].
+	// AllowShrink accepts a list with less than half as many peers as the previous list. The two
+	// lists must still overlap; see [Peers.CheckOverlap].
 	AllowShrink bool
 
 	// Client sends the requests, for example with a private CA or a client certificate. Nil means a
-	// client without idle connections that uses the proxy of the environment, which errors then name. The
-	// time limits of [Syncer.Once] and the rules for redirects of [SyncContext] apply in any case. The
-	// Syncer does not modify the client.
+	// client without idle connections that uses the proxy from the environment. Errors then name that
+	// proxy. The time limits of [Syncer.Once] and the rules for redirects of [SyncContext] apply in
+	// any case. The Syncer does not modify the client.
 	//
 	// After a redirect to another server, requests carry no cookie, no client certificate and no header
 	// from CheckRedirect. Such a redirect is refused if the transport may add credentials by itself: if

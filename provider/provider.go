@@ -1,6 +1,6 @@
-// Package provider is a framework for programs that offer tasks at unix sockets. It has the API of mistifyio/provider:
-// a program that was written for that compiles after a change of its import paths. On a machine with a kith agent, its
-// tasks are functions of the whole cluster.
+// Package provider is a framework for programs that offer tasks at unix sockets. It has the API of
+// mistifyio/provider: a program that was written for that package compiles after a change of its
+// import paths. On a machine with a kith agent, its tasks are functions of the whole cluster.
 //
 // A provider registers a [TaskHandler] for each task with a [Server]:
 //

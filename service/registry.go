@@ -10,7 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
-// Errors of this package. Calls also return those that package kith defines for all calls to the
+// Errors of this package. Calls also return the errors that package kith defines for all calls to the
 // cluster.
 var (
 	// ErrInvalid is returned for a malformed name, address or label, and for a negative duration.
@@ -34,7 +34,8 @@ type Registry struct {
 	stale   bool
 }
 
-// NewRegistry returns the registry of a node or a client. Applications call their method Services.
+// NewRegistry returns the registry of a node or a client. Applications call Node.Services or
+// Client.Services.
 func NewRegistry(backend Backend) *Registry { return &Registry{backend: backend} }
 
 // Stale returns the same registry, whose Get and List read the copy of the node or agent without
@@ -59,10 +60,10 @@ func (r *Registry) List(ctx context.Context) ([]View, error) {
 	return views, outcome.With("list services", "", err, outcome.NotDone)
 }
 
-// Watch returns the instances of a service, and again after each change. A slow reader misses
-// views, but not the last one. It blocks as Get does before the first view, and ends when ctx ends.
-// With more than 16 instances, changes in quick succession share a view. That delays a change by a
-// millisecond for every four further instances, and by 250 ms at most.
+// Watch yields the current instances of a service, and a new view after each change. A slow reader
+// may miss views, but not the last one. Watch blocks as Get does before the first view, and ends when
+// ctx ends. With more than 16 instances, changes in quick succession share a view. That delays a
+// change by a millisecond for every four instances beyond 16, and by 250 ms at most.
 //
 // The watch outlasts outages. If its node or agent is cut off, silent or stopped, it repeats the
 // last view with [View.Stale] within about ten seconds, and returns a current one as soon as it

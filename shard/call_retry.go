@@ -16,17 +16,18 @@ import (
 )
 
 // ErrForgotten is returned by [Do], with an unknown outcome, if the shard has had so many requests
-// since the first attempt that its ID may be gone. The event was not applied again. See
-// [KeepRequests].
+// since the first attempt that it may have dropped the request's ID. The event was not applied again.
+// See [KeepRequests].
 var ErrForgotten = journal.ErrForgotten
 
 // ErrNoResult is returned by [Do] and [Machine.Do] with the outcome done: the event has taken effect
-// once, but there is no result. It cannot be encoded, or the request is repeated and its result was
-// dropped to make room (see [KeepRequests]).
+// once, but there is no result. Either the result cannot be encoded, or the request is a repetition
+// and its result was dropped to make room (see [KeepRequests]).
 var ErrNoResult = journal.ErrNoResult
 
 const (
-	// firstAttemptTime is how long Do waits for an owner that is silent. It doubles each time.
+	// firstAttemptTime is how long Do waits for an owner that is silent. The time doubles with each
+	// attempt.
 	firstAttemptTime = 2 * time.Second
 
 	minAttemptPause, maxAttemptPause = 5 * time.Millisecond, time.Second
@@ -37,9 +38,9 @@ type DoOption struct{ id string }
 
 // RequestID identifies an event, with 1 to 128 bytes of UTF-8 without control characters. While the
 // shard keeps the ID (see [KeepRequests]), a call that repeats it with the same key gets the first
-// result, also from a later owner and whatever its event is. With another key it is a new request.
-// A request with an empty key, or from [Machine.Do], matches its ID with any key. An event that was not
-// done does not use up its ID.
+// result, even from a later owner, and even if the call has a different event. The same ID with
+// another key is a new request. A request with an empty key, or from [Machine.Do], matches its ID
+// with any key. An event that was not done does not use up its ID.
 func RequestID(id string) DoOption { return DoOption{id} }
 
 // requestID returns "" if the options have no ID.
@@ -51,7 +52,8 @@ func requestID(options []DoOption) (string, error) {
 	return id, journal.CheckID(id)
 }
 
-// Sender takes the attempts of [Do] to a shard: a [*Set], a [Target], or a client.ShardCaller.
+// Sender delivers the attempts of [Do] to a shard. It is a [*Set], a [Target], or a
+// client.ShardCaller.
 type Sender interface {
 	// Send blocks and fails as [Set.Call] does. The body of the reply is the JSON of the result.
 	Send(ctx context.Context, r Request) (transport.Message, error)
@@ -93,8 +95,8 @@ func (t Target) Send(ctx context.Context, r Request) (transport.Message, error) 
 // result, or until ctx ends, but for at most a minute.
 //
 // The outcome of an error is unknown if the outcome of any attempt was unknown. Errors:
-//   - [ErrInvalid]: the owner does not know a field of the event, its function has panicked at it,
-//     or it has not called [Machine.Serve].
+//   - [ErrInvalid]: the owner does not know a field of the event, its function has panicked on the
+//     event, or the owner has not called [Machine.Serve].
 //   - [ErrNoOwner].
 //   - transport.ErrEncoding, done: the result does not fit Result. Unknown fields are ignored.
 //   - [ErrForgotten], [ErrNoResult], kv.ErrTooLarge, kv.ErrQuota, and the errors of [Set.Call].

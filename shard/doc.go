@@ -96,7 +96,7 @@
 //
 // # State
 //
-// [OpenMachine] keeps state that follows a shard to its next owner, also after a crash. [Do] applies
+// [OpenMachine] keeps state that follows a shard to its next owner, even after a crash. [Do] applies
 // an event to it exactly once, from any node. [Reshard] changes the number of shards. The cluster
 // forgets a set's number of shards when the last worker has gone, but journals keep that number.
 package shard

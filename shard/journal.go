@@ -14,7 +14,7 @@ const MaxEvent = journal.MaxEvent
 
 // ErrUnreadable is returned by [OpenJournal] if a key of the journal is missing or damaged, or if the
 // state does not fit your type. The text names the key. Nothing was changed, so a worker of another
-// release may be able to read it.
+// release may be able to read the journal.
 var ErrUnreadable = journal.ErrUnreadable
 
 // Owned is a shard that this program owns: a [*Shard], or a *client.Shard. Only kith implements it.
@@ -27,9 +27,9 @@ type Owned interface {
 // hold a snapshot of the state's JSON, and the changes since. Each write encodes the whole state, so
 // choose a count of shards that keeps a state below about 100 KB.
 //
-// At a full quota, events that do not enlarge the state still work. Those that shrink it have a
-// reserve of 512 KiB for their request IDs and results. The part of a snapshot beyond 4 MiB is written
-// beside the old snapshot, so a larger state needs room for three times its size.
+// At a full quota, events that do not enlarge the state still work. Events that shrink the state have
+// a reserve of 512 KiB for their request IDs and results. The part of a snapshot beyond 4 MiB is
+// written beside the old snapshot, so a larger state needs room for three times its size.
 //
 // [OpenJournal] returns one. It is safe for concurrent use, and ends with its shard. If events come
 // from other replicas or have results, use a [Machine].
@@ -43,14 +43,16 @@ type Journal[State, Event any] struct {
 // shard ends. ctx has no effect afterwards. On a node it only reads memory.
 //
 // A new state is the zero value or, if State is a map, an empty one. apply changes the state by one
-// event. The journal stores that change, so apply may use clocks and chance, and may differ between
-// releases. It can run again for an event whose change was not stored, so it must have no other effect,
-// and must not call the journal. It never runs twice at a time for one shard, except that a call that
-// takes a minute counts as a panic, and is left behind with its state. If that call returns after all,
-// later ones in this process get four times as long as it took. Reads and other events wait meanwhile.
+// event. The journal stores that change, so apply may use clocks and random numbers, and may differ
+// between releases. It can run again for an event whose change was not stored, so it must have no
+// other effect, and must not call the journal. Calls of apply for one shard never overlap, with one
+// exception: a call that takes a minute counts as a panic, and the journal abandons that call and its
+// copy of the state. If the abandoned call returns after all, later calls in this process get four
+// times as long as it took. Reads and other events wait while apply runs.
 //
 // A load calls apply only for events that a release up to 0.12.0 or an import has stored. The owner
-// saves their result before the first read or, if that does not fit or has no JSON, with its first write.
+// saves the resulting state before the first read. If that state does not fit or cannot be encoded as
+// JSON, the owner saves it with its first write.
 //
 // After any write, the state may be replaced by the one decoded from its JSON. That always happens
 // after an owner's first eight writes, and for a state of up to 4 KiB. A pointer or map in two places
@@ -62,13 +64,14 @@ type Journal[State, Event any] struct {
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,
 //     such as an unexported field or an interface.
-//   - [ErrUnreadable], also for a stored field that State does not have, and if apply fails in a load.
+//   - [ErrUnreadable]. This includes a stored field that State does not have, and a failure of apply
+//     during a load.
 //   - [ErrCount]: the set's journals were written with another number of shards.
 //   - kv.ErrNotHeld: the shard is lost.
 //
 // An error changes nothing. Return it from the shard's function, so that another worker tries.
 // OpenJournal does not notice deleted keys of the latest changes, a new value in a known field, or
-// what your UnmarshalJSON ignores.
+// data that your UnmarshalJSON ignores.
 func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(state *State, event Event)) (*Journal[State, Event], error) {
 	if apply == nil {
 		return openJournal[State, Event](ctx, s, nil, journal.Retention{})
@@ -106,16 +109,18 @@ func openJournal[State, Event any](ctx context.Context, s Owned, apply journal.A
 }
 
 // Append applies an event and stores its effect. When it returns nil, the effect is on the disks of a
-// majority, [Journal.Read] shows it, and every later owner has it once. Concurrent calls share a
-// write. Append does not retain event: the function gets a copy that was decoded from its JSON.
+// majority, [Journal.Read] shows it, and every later owner sees the effect exactly once. Concurrent
+// calls share a write. Append does not retain event: the function gets a copy that was decoded from
+// its JSON.
 //
-// Append blocks until then, or until ctx or the shard ends. It works while the shard drains. If a
-// reply of the cluster is lost, it finds out what has happened. So the outcome of an error is unknown
-// only if ctx or the shard ends during the write. Then the event takes effect once or never, and
-// before the event of any later Append. Once the shard has ended, every error matches kv.ErrNotHeld.
+// Append blocks until the effect is stored, or until ctx or the shard ends. It works while the shard
+// drains. If a reply of the cluster is lost, Append finds out whether the write took effect. So the
+// outcome of an error is unknown only if ctx or the shard ends during the write. Then the event takes
+// effect once or never, and before the event of any later Append. Once the shard has ended, every
+// error matches kv.ErrNotHeld.
 //
 // After other errors the event has no effect:
-//   - [ErrInvalid]: the function has panicked or hung at the event, or JSON cannot hold the event or
+//   - [ErrInvalid]: the function has panicked or hung on the event, or JSON cannot hold the event or
 //     the state after it, as with a NaN or a string that is not UTF-8.
 //   - kv.ErrTooLarge: see [MaxEvent].
 //   - kv.ErrQuota: the cluster's quota has no room, even with a snapshot in place of the changes.
@@ -132,8 +137,8 @@ const appendOp = "append to journal"
 // events that are stored. It blocks until the write in flight has ended, if there is one. It does not
 // ask the cluster; after the shard is lost, the state is old.
 //
-// Several calls of fn can run at a time, and events wait for them. fn must not change the state, keep
-// maps, slices or pointers of it, or call the journal.
+// Several calls of fn can run at a time, and events wait for them. fn must not change the state,
+// retain its maps, slices or pointers, or call the journal.
 func (j *Journal[State, Event]) Read(fn func(state *State)) { j.journal.Read(fn) }
 
 // DeleteJournals deletes the journals of all shards of the set in one change, whatever count they

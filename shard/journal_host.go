@@ -26,7 +26,7 @@ func (s *Shard) JournalHost() journal.Host {
 	}
 
 	server, store := s.set.localServer(), s.set.journalStore()
-	if !s.set.client { // whose writes end with the client
+	if !s.set.client { // a client's writes end with the client, so they cannot share a batch
 		store.batcher = &server.batcher
 	}
 
@@ -139,19 +139,20 @@ func (s journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, 
 	isRecord := t.Key != "" && len(t.Ops) == 1 && t.Ops[0].Key != t.Key
 	if s.batcher != nil && isRecord && len(t.Ops[0].Value) <= maxSharedRecord {
 		if limits, err := s.Limits(ctx); err == nil {
-			return s.batcher.commit(ctx, s, t, min(limits.TxnOps/2, maxSharedRecords)) // each has two conditions
+			return s.batcher.commit(ctx, s, t, min(limits.TxnOps/2, maxSharedRecords)) // each record has two conditions
 		}
 	}
 	return s.commit(ctx, t)
 }
 
-// commit sends transactions as one.
+// commit combines several transactions into one, and sends it.
 func (s journalStore) commit(ctx context.Context, all ...journal.Txn) (kv.TxnResult, error) {
 	txn := kv.Txn()
 	for _, t := range all {
 		addTxn(txn, t)
 	}
-	// Each journal has its own share, so that a move waits neither for the program's keys nor for a busy shard.
+	// Each journal has its own share in the fair queue of proposals, so that a move waits neither for
+	// the program's keys nor for a busy shard.
 	return s.keys.Commit(fair.WithClient(ctx, all[0].Key), txn)
 }
 
@@ -179,10 +180,12 @@ func addTxn(txn *kv.Transaction, t journal.Txn) {
 	}
 }
 
-// maxScannedRevisions is how much of the history is cheaper to read than the keys of a journal.
+// maxScannedRevisions is the number of revisions up to which scanning the history is cheaper than
+// reading the keys of a journal.
 const maxScannedRevisions = 1024
 
-// Untouched looks at this node's copy, which has applied t. A condition would cost every node.
+// Untouched checks this node's copy of the state, which has applied t. A condition in the transaction
+// would do the same, but every node would have to evaluate it.
 func (s journalStore) Untouched(t journal.Txn, at kv.Revision, n int) (untouched bool) {
 	_ = s.replica.View(func(m *state.Machine) {
 		if at-t.Since <= maxScannedRevisions {

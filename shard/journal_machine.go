@@ -28,11 +28,12 @@ type machineOptions struct {
 	invalid error
 }
 
-// KeepRequests makes a machine keep each request ID and its result for at least the time d, but
-// only the last n of its shard. The default is five minutes and 10,000. Both must be positive.
+// KeepRequests makes a machine keep each request ID and its result for at least the time d. It keeps
+// only the last n IDs of its shard, however. The default is five minutes and 10,000. Both must be
+// positive.
 //
-// They are part of each snapshot, and count towards the quota. If they take more than 256 bytes
-// times n, or times 10,000 if n is less, the oldest IDs lose their results; see [ErrNoResult].
+// The IDs and results are part of each snapshot, and count towards the quota. If they take more than
+// 256 * max(n, 10,000) bytes, the oldest IDs lose their results; see [ErrNoResult].
 func KeepRequests(d time.Duration, n int) MachineOption {
 	return func(o *machineOptions) {
 		if o.keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
@@ -44,8 +45,9 @@ func KeepRequests(d time.Duration, n int) MachineOption {
 // OpenMachine is [OpenJournal] for a function that returns a result, and blocks and fails in the
 // same way. Either function can open a journal that the other has written.
 //
-// Result has the rules of State and Event, so it cannot be an error: put a refusal into a field.
-// Callers get a copy that was decoded from its JSON, so it may point into the state.
+// Result must follow the same rules as State and Event, so it cannot be an error: put a refusal into
+// a field. Callers get a copy that was decoded from the result's JSON, so the result of apply may
+// point into the state.
 func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply func(state *State, event Event) Result, options ...MachineOption) (*Machine[State, Event, Result], error) {
 	var o machineOptions
 	for _, option := range options {
@@ -64,14 +66,15 @@ func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply f
 	return &Machine[State, Event, Result]{name: j.name, shard: s, journal: j.journal}, nil
 }
 
-// withEncodedResult returns nil for nil.
+// withEncodedResult wraps apply so that it returns its result as JSON. It returns nil if apply is
+// nil.
 func withEncodedResult[State, Event, Result any](apply func(*State, Event) Result) journal.Apply[State, Event] {
 	if apply == nil {
 		return nil
 	}
 	return func(state *State, event Event) []byte {
 		result := apply(state, event)
-		data, _ := json.Marshal(&result) // the event stands, and its caller gets an error
+		data, _ := json.Marshal(&result) // if this fails, the event still takes effect, and its caller gets an error
 		return data
 	}
 }
@@ -93,11 +96,12 @@ func (m *Machine[State, Event, Result]) Do(ctx context.Context, event Event, opt
 }
 
 // Serve makes the machine answer [Do] and [Read] from any node. Call it in place of [Shard.Handle].
-// An event with a field that Event lacks is refused as not done, so an older release drops nothing.
+// An event with a field that Event lacks is refused as not done, so that an owner with an older
+// release cannot drop a part of the event.
 //
-// calls answers [Set.Call]. If it is nil, the body of such a call is an event without a request ID,
-// and the reply is its result. So do not read with Set.Call: in a roll-out, an owner with nil would
-// apply the query as an event.
+// The handler calls answers [Set.Call]. If calls is nil, the body of such a call is an event without
+// a request ID, and the reply is its result. So do not read with Set.Call: in a roll-out, an owner
+// that has passed nil would apply the query as an event.
 //
 // Serve does not block, and the shard's function can return its result. It fails only for a worker
 // of package client without ShardOptions.Machines, with [ErrInvalid].

@@ -310,7 +310,7 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 }
 
 // annotate writes the data of a shard's slot in the background, after the previous write has
-// finished. The data tells the former owner that the shard's move is complete. If the write fails,
+// finished. The data shows the former owner that the shard's move is complete. If the write fails,
 // the former owner counts the move as unfinished until it times out; see moves.check.
 func (m *localMember) annotate(p *part, r record.Owner) {
 	slot, before := p.slot, p.annotating
@@ -354,8 +354,8 @@ func (m *localMember) leave(p *part) {
 	})
 }
 
-// dropPart passes the slot of a removed part to drop. It first waits for the function of the shard
-// owned, which may be nil, and for a pending command, which may still return a slot.
+// dropPart passes the slot of a removed part to drop. It first waits for the function of the argument
+// owned, if that is not nil, and for a pending command, which may still return a slot.
 func (m *localMember) dropPart(p *part, owned *Shard) {
 	if owned != nil {
 		<-owned.done

@@ -17,7 +17,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// Refusals of calls. They match transport.ErrNoHandler, which tells the caller that nothing ran.
+// Refusals of calls. They match transport.ErrNoHandler, so the caller knows that no handler has run.
 var (
 	errNotOwned   = fmt.Errorf("%w: it does not run the shard", transport.ErrNoHandler)
 	errDraining   = fmt.Errorf("%w: it drains the shard", transport.ErrNoHandler)
@@ -32,8 +32,8 @@ type server struct {
 	owned, draining                 atomic.Int64
 	acquired, moves, lost, failures atomic.Uint64
 
-	// table has the shards of the last worker that has joined, and of the others with its count.
-	// Workers with another count have lost their sessions by then.
+	// table holds the shards of the last worker that has joined, and of all other workers with the
+	// same count. Workers with a different count have lost their sessions by then.
 	table atomic.Pointer[table]
 
 	hangs    journal.Hangs
@@ -46,7 +46,8 @@ type server struct {
 // table has the shards that run on this node, by index.
 type table []atomic.Pointer[Shard]
 
-// address identifies a shard. It has the count, so that a caller with another one reaches none.
+// address identifies a shard. It includes the count, so that a caller with a different count reaches
+// no shard.
 type address struct{ count, index int }
 
 // tableFor returns the table for a worker that has joined with this count.
@@ -126,23 +127,23 @@ func serve(ctx context.Context, request transport.Message) (transport.Message, e
 
 	request.Subject = call.key
 	reply, err := call.handler(ctx, request)
-	if err != nil && call.shard.calls.Err() != nil { // it may have been interrupted
+	if err != nil && call.shard.calls.Err() != nil { // the handler may have been interrupted
 		err = outcome.AsUnknown(err)
 	}
 	return reply, err
 }
 
-// callKey finds the *callContext that a context is derived from.
+// callKey is the context key for the *callContext that a context is derived from.
 type callKey struct{}
 
-// callContext is the context of a request that also ends with the calls of a shard. It creates a
-// standard context only when that is needed: most handlers look at neither Done nor Value.
+// callContext ends when either the request's context or the shard's context for calls ends. It
+// creates a standard context only when that is needed: most handlers look at neither Done nor Value.
 type callContext struct {
 	context.Context
 	shard   *Shard
 	key     string
 	handler transport.Handler
-	stamp   origin.Stamp // of the request
+	stamp   origin.Stamp // the request's stamp
 
 	mu     sync.Mutex // guards the fields below
 	ended  bool
@@ -152,7 +153,7 @@ type callContext struct {
 type mergedContext struct {
 	context.Context
 	cancel context.CancelCauseFunc
-	detach func() bool // from the shard; nil if the call had ended
+	detach func() bool // detaches the context from the shard; nil if the call had ended
 }
 
 // Done implements context.Context.
@@ -169,7 +170,8 @@ func (c *callContext) Value(key any) any {
 	return c.standard().Value(key)
 }
 
-// origin returns the stamp for the calls that the handler makes. Work that outlasts it has none.
+// origin returns the stamp for the calls that the handler makes. Work that outlasts the handler has
+// no stamp.
 func (c *callContext) origin() origin.Stamp {
 	c.mu.Lock()
 	ended := c.ended

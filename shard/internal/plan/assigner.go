@@ -115,10 +115,9 @@ func (a assigner) run() assignment {
 	return next
 }
 
-// fixed returns the shards that a.balance must leave on their takers. Normally, these are the
-// shards that load slowly, and those that have failed and not yet run well. While moves are unsafe,
-// all shards must stay. Moves are unsafe if no worker is in good standing, or if a.verdict.Hold is
-// set.
+// fixed returns the shards that a.balance must leave on their takers. Normally, these are the shards
+// that load slowly, and the shards that have failed and not yet run well. While moves are unsafe, all
+// shards must stay. Moves are unsafe if no worker is in good standing, or if a.verdict.Hold is set.
 func (a assigner) fixed(healthy bool) []bool {
 	fixed := make([]bool, len(a.holders))
 	for i, holder := range a.holders {

@@ -50,8 +50,8 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 	return r
 }
 
-// suspectsAmong returns those of the given shards that are suspects or in quarantine. A suspect is
-// a shard whose owners have died often enough that it may be what kills them.
+// suspectsAmong returns the given shards that are suspects or in quarantine. A suspect is a shard
+// whose owners have died often enough that it may be what kills them.
 func (j *shardJudge) suspectsAmong(shards []int) []int {
 	return slices.DeleteFunc(slices.Clone(shards), func(i int) bool { return !j.deathsOf(i).suspect && !j.Ledger.IsQuarantined(i) })
 }

@@ -47,7 +47,7 @@ type Peer struct {
 type SetFacts struct {
 	Now      record.Instant
 	Revision uint64
-	Ledger   record.Ledger // of the last plan
+	Ledger   record.Ledger // from the last plan
 
 	Shards  []ShardFacts    // by index
 	Workers []record.Worker // each with its Run
