@@ -1,9 +1,12 @@
 package docs
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,9 +17,12 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
+
+const operationsPage = root + "/docs/operations.md"
 
 var update = flag.Bool("docs.update", false, "replace the output of commands in docs/operations.md by what they print now")
 
@@ -27,6 +33,7 @@ var forAgents = strings.NewReplacer(
 	":/etc/\n", ":/etc/kith/\n",
 	" /etc/shop.env", "",
 	"sudo -u shop ", "",
+	"localhost:2034", "localhost:2033",
 	"shop", "kith",
 )
 
@@ -43,8 +50,7 @@ var forShop = strings.NewReplacer(
 // tests/install runs the page with its own program, under systemd.
 func TestOperations(t *testing.T) {
 	long.Test(t)
-	const path = root + "/docs/operations.md"
-	text := readFile(t, path)
+	text := readFile(t, operationsPage)
 	startAt, joinAt := strings.Index(text, "### First start"), strings.Index(text, "### Join without an edit")
 	if startAt < 0 || joinAt < startAt {
 		t.Fatal("the page does not end with the sections for agents")
@@ -58,15 +64,51 @@ func TestOperations(t *testing.T) {
 	if !*update {
 		return
 	}
-	if err := os.WriteFile(path, []byte(tasks+firstStart+join), 0o644); err != nil {
+	if err := os.WriteFile(operationsPage, []byte(tasks+firstStart+join), 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// TestRollOutBesideFailures follows the page's roll-out while a machine and the list's server are down.
+func TestRollOutBesideFailures(t *testing.T) {
+	long.Test(t)
+	text, site, unchanged := readFile(t, operationsPage), newSite(t), strings.NewReplacer()
+	alpha, charlie := site.machines["alpha"], site.machines["charlie"]
+
+	server := httptest.NewServer(http.FileServer(http.Dir(filepath.Join(alpha.dir, "etc/kith"))))
+	defer server.Close()
+	site.listURL = server.URL + "/peers.json"
+
+	// The commands write the file that the server serves. The agents take the list from the server.
+	site.follow(t, section(t, text, "First start"), unchanged)
+
+	server.Close()
+	charlie.agent.Kill()
+	site.follow(t, section(t, text, "Upgrade"), unchanged)
+
+	alpha.do(t, "kith set motd hello", omitted)
+	wait.Until(t, "kith status fails for both reasons", func() bool {
+		out, err := alpha.run(t, "kith status --json")
+		return err != nil && strings.Contains(out, "peer-missing") && strings.Contains(out, "peers-server-fails")
+	})
+}
+
+// section returns the text between a heading and the next one.
+func section(t *testing.T, text, heading string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(text, "# "+heading+"\n")
+	if !found {
+		t.Fatalf("there is no heading %q", heading)
+	}
+	rest, _, _ = strings.Cut(rest, "\n#")
+	return rest
 }
 
 // site is a number of machines, which are directories of this one.
 type site struct {
 	dir, kith string
-	port      int // stands for port 6000
+	port      int    // stands for port 6000
+	listURL   string // the agents' $PEERS_SYNC_URL
 	machines  map[string]*machine
 }
 
@@ -78,6 +120,7 @@ type machine struct {
 }
 
 func newSite(t *testing.T) *site {
+	need.Program(t, "curl", "curl")
 	s := &site{dir: t.TempDir(), port: int(ports.Reserve(t)), machines: make(map[string]*machine)}
 	s.kith = filepath.Join(s.dir, "bin", "kith")
 	run(t, root, nil, "go", "build", "-o", s.kith, "./cmd/kith")
@@ -135,7 +178,7 @@ func (s *site) session(t *testing.T, block string, shown *strings.Replacer) stri
 }
 
 // repeatable matches commands that may run several times. They are repeated until the cluster has settled.
-var repeatable = regexp.MustCompile(`^kith (nodes|status|get|peers explain|transfer-leader)\b`)
+var repeatable = regexp.MustCompile(`^kith (nodes|status|get|peers explain)\b`)
 
 // listCopy matches a copy of the peers file to a machine. The page says to omit it for running agents.
 var listCopy = regexp.MustCompile(`^scp /etc/kith/peers\.json (\w+):`)
@@ -186,7 +229,9 @@ func (m *machine) do(t *testing.T, command, want string) string {
 
 // run runs a command once, and returns its output as the document would show it.
 func (m *machine) run(t *testing.T, command string) (string, error) {
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", m.translate(command))
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience) // a loop may never end
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", "-c", m.translate(command))
 	cmd.Dir, cmd.Env = filepath.Join(m.dir, "root"), append(os.Environ(), m.environment()...)
 
 	text, err := cmd.CombinedOutput()
@@ -202,7 +247,8 @@ func (m *machine) systemctl(t *testing.T, verb string) {
 		m.agent = nil
 	}
 	if verb != "stop" && verb != "disable --now" {
-		m.agent = start(t, filepath.Join(m.dir, "root"), m.environment(), "sh", "-c", "exec "+m.translate(unitCommand(t))+m.flags())
+		env := append(m.environment(), "PEERS_SYNC_URL="+m.listURL)
+		m.agent = start(t, filepath.Join(m.dir, "root"), env, "sh", "-c", "exec "+m.translate(unitCommand(t))+m.flags())
 		wait.Until(t, "the agent of "+m.name+" is ready", func() bool { return m.agent.contains("ready name=") })
 	}
 }
@@ -224,7 +270,8 @@ func (m *machine) translate(command string) string {
 		return m.dir + path
 	})
 	port, control := strconv.Itoa(m.port), strconv.Itoa(m.port+1000)
-	return strings.NewReplacer("/usr/local/bin/", "", "10.0.0.", "127.0.1.", "6000", port, "7000", control).Replace(command)
+	return strings.NewReplacer("/usr/local/bin/", "", "localhost:2033", m.api,
+		"10.0.0.", "127.0.1.", "6000", port, "7000", control).Replace(command)
 }
 
 // restore is the inverse of translate. It keeps the columns of tables aligned.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -25,6 +26,7 @@ var (
 // the replicas. It then follows docs/operations.md, and installs examples/orders.
 func TestDeployGuide(t *testing.T) {
 	long.Test(t)
+	need.Program(t, "curl", "curl")
 	guide := strings.ReplaceAll(readFile(t, checkout(t), "docs/deploy.md"), "https://config.example.org", "http://10.1.0.254")
 	operations := strings.ReplaceAll(readFile(t, checkout(t), "docs/operations.md"),
 		"sudo -u shop", "setpriv --reuid shop --regid shop --clear-groups") // the systems have no sudo
