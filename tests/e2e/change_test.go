@@ -21,7 +21,9 @@ import (
 func TestGrowAndShrink(t *testing.T) {
 	c := newCluster(t, "alpha", "bravo", "charlie", "delta", "echo")
 	c.editPeers("alpha", "alpha")
-	c.Start("alpha")
+	first := c.Config("alpha")
+	first.Standalone = true
+	c.StartWith(first)
 	c.Ready()
 	w := c.startWriters(0, c.anyOf(c.Names...))
 	written := func() {

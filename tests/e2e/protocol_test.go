@@ -23,6 +23,7 @@ type Config struct {
 	UID                  int           // to become before anything else; 0: as started
 	LongestTTL           time.Duration // 0: the session does not stretch
 	LogLevel             slog.Level
+	Standalone           bool
 
 	// For a node without a peers file.
 	Join, Key string

@@ -96,13 +96,14 @@ func start(ctx context.Context, config string) (*kith.Node, error) {
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: c.LogLevel})).With("process", os.Getpid())
 	return kith.Start(ctx, kith.Config{
-		Name:      c.Name,
-		PeersPath: c.PeersPath,
-		Dir:       c.Dir,
-		Join:      c.Join,
-		Key:       c.Key,
-		Observer:  c.Observer,
-		Logger:    log,
+		Name:       c.Name,
+		PeersPath:  c.PeersPath,
+		Dir:        c.Dir,
+		Join:       c.Join,
+		Key:        c.Key,
+		Observer:   c.Observer,
+		Standalone: c.Standalone,
+		Logger:     log,
 		// The limits of these tests must not depend on the load of the machine.
 		SessionTTL:        kith.DefaultSessionTTL,
 		LongestSessionTTL: c.LongestTTL,

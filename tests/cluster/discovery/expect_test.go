@@ -148,7 +148,7 @@ func TestSoundFirstStartLogsNoWarning(t *testing.T) {
 							list.Peers[i].IPAddr = s.addr(i).String()
 						}
 					}
-					configure := func(c *kith.Config) { c.Join, c.Expect, c.Peers = "", 0, list }
+					configure := func(c *kith.Config) { c.Join, c.Expect, c.Peers, c.Standalone = "", 0, list, size == 1 }
 					if source == "Expect" {
 						s.config.Expect, configure = size, advertiseOwnName
 					}
