@@ -33,9 +33,10 @@ const (
 	TimelineMembers TimelineKind = "members"
 	// TimelineSession means that a session has ended, with everything that belonged to it.
 	TimelineSession TimelineKind = "session"
-	// TimelineLock means that a holder has lost a lock, or was asked to release it.
+	// TimelineLock means that a holder has lost one or several locks, or was asked to release one.
 	TimelineLock TimelineKind = "lock"
-	// TimelineGroup means that a member of a group is gone, perhaps its leader.
+	// TimelineGroup means that a group has lost a member, perhaps its leader, or that an empty
+	// group has gained a leader.
 	TimelineGroup TimelineKind = "group"
 	// TimelineShards means that the shards of a set get new owners.
 	TimelineShards TimelineKind = "shards"
