@@ -71,7 +71,7 @@ type Journal[State, Event any] struct {
 //
 // An error changes nothing. Return it from the shard's function, so that another worker tries.
 // OpenJournal does not notice deleted keys of the latest changes, a new value in a known field, or
-// data that your UnmarshalJSON ignores.
+// data that your UnmarshalJSON ignores. A journal whose keys were all deleted starts empty.
 func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(state *State, event Event)) (*Journal[State, Event], error) {
 	if apply == nil {
 		return openJournal[State, Event](ctx, s, nil, journal.Retention{})
