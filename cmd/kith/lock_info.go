@@ -34,8 +34,8 @@ func (a *app) membersCommand() *cobra.Command {
 		Use:     "members GROUP",
 		GroupID: groupLocks,
 		Short:   "list the members of a group, the leader first",
-		Long: `Lists the members of the group, one on a line, in the order in which they joined. The
-first one leads. A script that "kith run" has started sees its member as *.`,
+		Long: `Lists the members of the group, one on a line, in the order in which they lead. The
+first one leads now. A script that "kith run" has started sees its member as *.`,
 		Example: `  kith members db
   [ "$(kith members db --limit 1)" = "*" ] && echo leading       in a script of kith run`,
 		Args: cobra.ExactArgs(1),
