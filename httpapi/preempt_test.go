@@ -48,6 +48,9 @@ func TestClientPreempts(t *testing.T) {
 		if took := time.Since(began); took.Round(time.Second) != 50*time.Second {
 			t.Errorf("the client leads after %v", took)
 		}
+		if b.Node("bravo").Duties().Probed.Load() {
+			t.Error("the checks of readiness count as probes of a load balancer")
+		}
 		leader := must(b.Node("alpha").Group("db").Leader(ctx))(t)
 		if leader.Token != bravo.Token() || bravo.Token() <= charlie.Token() || bravo.Position() != 0 {
 			t.Errorf("the client has the token %d, and the leader is %v", bravo.Token(), leader)
