@@ -3,7 +3,9 @@
 package compat
 
 import (
+	"bufio"
 	"fmt"
+	"net"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -149,13 +151,34 @@ func TestOldDeployProgram(t *testing.T) {
 	shop := process.Start(t, command("env", "KITH_STANDALONE=1", filepath.Join(binDir, "shop")))
 	probe("/readyz", "200")
 	await("", "kith", "set", "motd", "good morning")
+
+	// The program has no work, so its stop would be over before the probes, unless a request delays it.
+	request := beginRequest(t, fmt.Sprintf("/proc/%d/root/var/lib/shop/http.sock", host.PID()))
 	sendSIGTERM(t, shop)
 	probe("/readyz", "503")
 	probe("/livez", "200")
+	request.Close()
 	wantCleanExit(t, shop)
 
 	process.Start(t, command(filepath.Join(binDir, "shop")))
 	await("good morning", "kith", "get", "motd")
+}
+
+// beginRequest sends a write without its body to the API at a unix socket. It returns when the API
+// waits for the body. The request is in progress until the connection is closed.
+func beginRequest(t *testing.T, socket string) net.Conn {
+	t.Helper()
+	conn, err := net.Dial("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+
+	fmt.Fprint(conn, "PUT /data/unfinished HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n")
+	if line, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, "100 Continue") {
+		t.Fatalf("the API answers %q, error %v", line, err)
+	}
+	return conn
 }
 
 func sendSIGTERM(t *testing.T, p *process.Process) {
