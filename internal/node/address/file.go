@@ -13,12 +13,11 @@ import (
 	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/node/setup/endpoint"
+	"github.com/kith-go/kith/internal/raft/statedir"
 	"github.com/kith-go/kith/peers"
 )
 
 const (
-	// fileName is the name of the File in a state directory.
-	fileName = "addresses.json"
 	// savePause is how long changes are collected, and saveRetry the time after a failed one.
 	savePause = time.Second
 	saveRetry = 10 * time.Second
@@ -42,7 +41,7 @@ func LoadFile(fs disk.FS, dir string) File {
 		return File{}
 	}
 
-	empty := File{fs: fs, path: filepath.Join(dir, fileName)}
+	empty := File{fs: fs, path: filepath.Join(dir, statedir.AddressesFile)}
 	file, err := fs.Open(empty.path)
 	if err != nil {
 		return empty

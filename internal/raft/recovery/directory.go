@@ -360,7 +360,7 @@ func (d *Directory) install() (former string, err error) {
 		return "", err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == identityFile })
-	replaced := slices.Concat(names, store.MarkerFiles())
+	replaced := slices.Concat(names, store.MarkerFiles(), []string{statedir.AddressesFile})
 	if slices.ContainsFunc(replaced, func(name string) bool { return exists(filepath.Join(d.Path, name)) }) {
 		mark, err := bootstrap.InDirectory(d.fs, d.Path, replaced...).SetAside()
 		if err != nil {

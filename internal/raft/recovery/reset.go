@@ -40,7 +40,7 @@ func Reset(path string, confirm func() error) (former string, err error) {
 
 	// If the node kept its stored lists (peerlist.Base), it would mistake its peers file for an
 	// edit of the new cluster's list (S18).
-	state := append([]string{statedir.PeersBaseFile}, store.StateFiles()...)
+	state := append([]string{statedir.PeersBaseFile, statedir.AddressesFile}, store.StateFiles()...)
 	mark, err := bootstrap.InDirectory(disk.System{}, path, state...).SetAside()
 	if err != nil {
 		return "", err

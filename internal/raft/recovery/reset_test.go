@@ -125,3 +125,26 @@ func TestReplaceDirectoryKeepsOtherFiles(t *testing.T) {
 		t.Errorf("in a directory that no node has used: %v", err)
 	}
 }
+
+// The addresses that a former cluster has confirmed say nothing about the next one.
+func TestAddressesEndWithCluster(t *testing.T) {
+	for name, end := range map[string]func(dir string) error{
+		"reset": func(dir string) error {
+			_, err := Reset(dir, func() error { return nil })
+			return err
+		},
+		"recover": func(dir string) error {
+			d, err := OpenDirectory(dir)
+			must(t, err)
+			_, err = d.StartCluster(time.Now())
+			return errors.Join(err, d.Close())
+		},
+	} {
+		dir, _ := newMember(t)
+		path := filepath.Join(dir, "addresses.json")
+		must(t, disk.WriteFile(disk.System{}, path, []byte(`{"confirmed":"10.0.0.1:7000"}`)))
+		if must(t, end(dir)); exists(path) {
+			t.Errorf("%s keeps the addresses", name)
+		}
+	}
+}
