@@ -21,10 +21,6 @@ const (
 	olderPause = 500 * time.Millisecond
 	// resumeTime is how long the older cluster must be gone. It is longer than an election.
 	resumeTime = 5 * time.Second
-	// incarnationStep separates the replicas that one process runs as one member. With equal
-	// incarnations, the log would take the commands of the later one for repetitions (S8). A replica
-	// can raise its own incarnation by a few.
-	incarnationStep = 1 << 10
 )
 
 // yieldError is why a member of a provisional cluster does not serve. Callers may try again.

@@ -284,6 +284,15 @@ func TestReadIndexOfEarlierRun(t *testing.T) {
 	})
 }
 
+// A replica that resumes after it has yielded has the incarnation of its predecessor.
+func TestReadIndexOfPredecessor(t *testing.T) {
+	var before, after core
+	after.cfg.Predecessors = 1
+	if slices.Equal(before.readKey(1), after.readKey(1)) {
+		t.Errorf("both replicas use the context %x", after.readKey(1))
+	}
+}
+
 // A read does not wait for the append that announces its commit.
 func TestReadIndexCommits(t *testing.T) {
 	kind, data, err := pb.MarshalConfChange(demotion())

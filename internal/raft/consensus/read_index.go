@@ -219,7 +219,7 @@ func (c *core) startRound() []byte {
 func (c *core) readKey(round uint64) []byte {
 	key := binary.BigEndian.AppendUint64(make([]byte, 0, 24), c.id)
 	key = binary.BigEndian.AppendUint64(key, c.cfg.Incarnation)
-	return binary.BigEndian.AppendUint64(key, round)
+	return binary.BigEndian.AppendUint64(key, c.cfg.firstNumber()+round)
 }
 
 // removeUnneeded removes rounds whose callers have gone. Among the rounds in progress it removes

@@ -329,6 +329,14 @@ func TestRestoredClusterYields(t *testing.T) {
 				t.Errorf("%s is still provisional, error %v", name, err)
 			}
 		}
+
+		sim.MustAcquire(t, alpha, "other job")
+		p.Kill("alpha")
+		killed := time.Now()
+		sim.MustAcquire(t, p.Node("bravo"), "other job")
+		if took := time.Since(killed); took > time.Second {
+			t.Errorf("the crash of the resumed node was not detected: the takeover took %v", took)
+		}
 	})
 }
 

@@ -89,6 +89,13 @@ func NewPending(incarnation uint64) *Pending {
 	}
 }
 
+// StartAt sets the sequence number of the first call. It must be called before a call is added.
+func (p *Pending) StartAt(seq uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.low, p.next = seq, seq
+}
+
 // Done is closed when the call has a result or has failed.
 func (c *Call) Done() <-chan struct{} { return c.done }
 
