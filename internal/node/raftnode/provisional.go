@@ -43,7 +43,7 @@ func (n *Node) findOlder(ctx context.Context) error {
 	if !n.bootstrap.Identity().Provisional {
 		return nil
 	}
-	if older, found := n.bootstrap.FindOlder(ctx, entriesOf(n.cfg.OwnPeers())); found {
+	if older, found := n.bootstrap.FindOlder(ctx, entriesOf(n.cfg.ExpectedPeers())); found {
 		return &yieldError{older, n.cfg.Dir}
 	}
 	return nil
@@ -91,7 +91,7 @@ func (n *Node) yield(cause error) {
 }
 
 // watchForOlder ends the run if an older cluster turns up. It returns when the replica ends, or when
-// most entries of this node's list have joined.
+// most of the expected peers have joined.
 func (n *Node) watchForOlder(member memberRun, replica *consensus.Replica) {
 	for ctx := replica.Context(); wakeup.Sleep(ctx, olderPause); {
 		if n.mostHaveJoined(replica) && n.bootstrap.Establish(ctx) == nil {
@@ -105,7 +105,7 @@ func (n *Node) watchForOlder(member memberRun, replica *consensus.Replica) {
 	}
 }
 
-// mostHaveJoined reports whether most entries of this node's list are members.
+// mostHaveJoined reports whether most of the expected peers are members.
 func (n *Node) mostHaveJoined(replica *consensus.Replica) bool {
 	members := make(map[string]bool)
 	replica.View(func(m *state.Machine) {
@@ -114,7 +114,7 @@ func (n *Node) mostHaveJoined(replica *consensus.Replica) bool {
 		}
 	})
 
-	list, joined := n.cfg.OwnPeers().Peers, 0
+	list, joined := n.cfg.ExpectedPeers().Peers, 0
 	for _, p := range list {
 		if members[p.Name] {
 			joined++

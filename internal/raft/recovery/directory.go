@@ -320,26 +320,35 @@ func discardStaged(path string) error {
 	return os.RemoveAll(filepath.Join(path, intentFile))
 }
 
-// savePeers stores the agreed peers list as the list that the node read last. It does nothing if
-// the node continues with its own state, and already has such a list. The node uses that list to
-// find its state, and starts with it if it has no other list.
+// savePeers stores the agreed peers list as the restored list, and as the list that the node read
+// last. The node uses the latter to find its state, and starts with it if it has no other list. A
+// node that continues with its own state keeps the list that it has read.
 func (d *Directory) savePeers(dir string) error {
 	c := d.State.Cluster()
-	if c.GetPeersRevision() == 0 || !d.restored && exists(filepath.Join(d.Path, statedir.PeersBaseFile)) {
+	if c.GetPeersRevision() == 0 {
 		return nil
 	}
 
-	// This is a peerlist.Base. The state has the parts of its list as JSON already.
-	var base struct {
-		Read struct {
-			Info  json.RawMessage   `json:"info,omitempty"`
-			Peers []json.RawMessage `json:"replicas"`
-		} `json:"read"`
+	// The state has the parts of its list as JSON already.
+	var agreed struct {
+		Info  json.RawMessage   `json:"info,omitempty"`
+		Peers []json.RawMessage `json:"replicas"`
 	}
-	base.Read.Info = c.GetInfo()
+	agreed.Info = c.GetInfo()
 	for _, p := range c.GetPeers() {
 		if json.Valid(p.GetEntry()) {
-			base.Read.Peers = append(base.Read.Peers, p.GetEntry())
+			agreed.Peers = append(agreed.Peers, p.GetEntry())
+		}
+	}
+
+	base := map[string]any{"read": agreed, "restored": agreed} // a peerlist.Base
+	if !d.restored {
+		var kept map[string]json.RawMessage
+		text, _ := os.ReadFile(filepath.Join(d.Path, statedir.PeersBaseFile))
+		_ = json.Unmarshal(text, &kept) // the node can do without a missing or damaged file
+		delete(kept, "restored")
+		for key, value := range kept {
+			base[key] = value
 		}
 	}
 

@@ -183,6 +183,22 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+// A recovery records which peers the cluster had, and keeps the list that the node has read.
+func TestRecoverRecordsPeers(t *testing.T) {
+	dir, _ := newMember(t)
+	saveBase(t, dir, "zulu")
+	d, err := OpenDirectory(dir)
+	must(t, err)
+	_, err = d.StartCluster(time.Now())
+	must(t, errors.Join(err, d.Close()))
+
+	base, err := peerlist.LoadBase(disk.System{}, dir)
+	must(t, err)
+	if _, err := base.Read.Get("zulu"); err != nil || !peerlist.Same(base.Restored, raftnode.PeersOf(d.State.Cluster())) {
+		t.Errorf("the node has read %+v, and the restored list is %+v", base.Read, base.Restored)
+	}
+}
+
 // TestRecover: the state directory of a node becomes that of a new cluster, and the former content is kept.
 func TestRecover(t *testing.T) {
 	dir, token := newMember(t)

@@ -32,6 +32,7 @@ type production struct {
 	names   []string
 	id      string
 	scratch string
+	join    string   // Config.Join of the nodes that start from now on
 	lists   sync.Map // replace the right list, by name; nil for a missing file
 }
 
@@ -46,6 +47,7 @@ func withProduction(t *testing.T, n int, hostNames bool, fn func(*production)) {
 		}
 
 		cfg.Standalone, cfg.Dir, cfg.Peers, cfg.PeersPath = false, stateDir, nil, filepath.Join(p.scratch, "missing.json")
+		cfg.Join = p.join
 		if list != nil {
 			cfg.PeersPath = filepath.Join(p.scratch, name+".json")
 			if err := list.Dump(cfg.PeersPath); err != nil {
@@ -352,5 +354,51 @@ func TestRestoreDoesNotHaltSoleVoter(t *testing.T) {
 		p.Restart("alpha")
 		time.Sleep(10 * time.Second)
 		p.wantOriginal("the original is back")
+	})
+}
+
+// The first node of a cluster that has grown by joins lists only itself. The backup has the others.
+func TestRestoredFounderYields(t *testing.T) {
+	long.Test(t)
+	withProduction(t, 3, false, func(p *production) {
+		file := p.backUp()
+		p.Kill("alpha")
+		p.restore(file, "alpha", time.Now())
+		p.lists.Store("alpha", sim.Sublist(p.Peers(), "alpha"))
+		time.Sleep(5 * time.Second)
+
+		for range 2 {
+			p.Restart("alpha")
+			time.Sleep(10 * time.Second)
+			p.wantOriginal("the founder is restored")
+			p.Kill("alpha")
+		}
+
+		p.Kill("bravo")
+		p.Kill("charlie")
+		alpha := p.Restart("alpha")
+		if got := sim.MustGet(p.t, alpha, "owner"); got != "backup" {
+			p.t.Errorf("without the original, the key is %q", got)
+		}
+
+		// By now its own list has removed the others from the list of the restored cluster.
+		time.Sleep(5 * time.Second)
+		p.Kill("alpha")
+		p.Restart("alpha")
+		time.Sleep(5 * time.Second)
+		p.Restart("bravo")
+		p.Restart("charlie")
+		time.Sleep(10 * time.Second)
+		p.wantOriginal("the original is back")
+
+		p.join = sim.NoError(p.Peers().Get("alpha")).ControlEndpoint()
+		p.restartEmpty("bravo", "charlie")
+		if p.wantWhole("the original is gone") == p.id {
+			p.t.Error("the original cluster still serves")
+		}
+		time.Sleep(3 * time.Second)
+		if id, _, err := bootstrap.InDirectory(p.Disk("alpha").Clone().Mount(), stateDir).Load(); err != nil || id.Provisional {
+			p.t.Errorf("the cluster is still provisional, error %v", err)
+		}
 	})
 }

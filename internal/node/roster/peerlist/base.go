@@ -24,6 +24,8 @@ type Base struct {
 	Agreed *peers.Peers `json:"agreed,omitempty"`
 	// Discovered means that Read comes from package discovery, and that no cluster has confirmed it.
 	Discovered bool `json:"discovered,omitempty"`
+	// Restored is the cluster's list at the last restore or recovery; see [Reconciler.Expected].
+	Restored *peers.Peers `json:"restored,omitempty"`
 }
 
 // LoadBase returns the Base in a state directory, or the zero value if there is none.

@@ -199,6 +199,27 @@ func (r *Reconciler) Lists() (own, agreed, current *peers.Peers) {
 	return own, agreed.Clone(), current.Clone()
 }
 
+// Expected returns the peers that a restored node expects in its cluster (S19). These are the peers
+// of its own list or, if it has none, of the current list. The result must not be changed. Expected
+// does not block.
+//
+// The founder of a cluster that has grown by joins lists only itself. If it runs at its former
+// address, it expects the peers of the restored list and of the agreed list. The agreed list is not
+// enough, because the count can soon replace it with the node's own list (S18).
+func (r *Reconciler) Expected() *peers.Peers {
+	own, _, current, _ := r.lists()
+	if own == nil || len(own.Peers) > 1 {
+		return cmp.Or(own, current)
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if listed, err := r.base.Restored.Get(r.self.Name); err != nil || listed.ControlEndpoint() != r.self.ControlEndpoint() {
+		return own
+	}
+	return entriesOf(r.base.Restored).with(entriesOf(r.agreed)).list()
+}
+
 // lists is Lists with the revision of agreed.
 func (r *Reconciler) lists() (own, agreed, current *peers.Peers, revision uint64) {
 	r.mu.Lock()
@@ -269,6 +290,10 @@ func (r *Reconciler) LastAgreed() *peers.Peers {
 
 // save replaces the base, and reports whether it has. It blocks for the disk.
 func (r *Reconciler) save(base Base) bool {
+	r.mu.Lock()
+	base.Restored = r.base.Restored
+	r.mu.Unlock()
+
 	if r.dir != "" {
 		if err := base.Save(r.fs, r.dir); err != nil {
 			r.log.Debug("cannot save the peers list", "dir", r.dir, "error", err)
