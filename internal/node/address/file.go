@@ -67,6 +67,10 @@ func (k Keeper) saveAddresses(ctx context.Context) {
 		return
 	}
 
+	// Addresses that this run may not dial are not saved again. Otherwise a copy of a state directory
+	// would store them beside its own confirmed address, and dial the original cluster in its next run.
+	saved.Answered = k.Endpoint.FormerContacts()
+
 	// A node that stops just after its first connections must know them, too.
 	defer func() { k.save(&saved) }()
 

@@ -19,14 +19,16 @@ func TestAdvertise(t *testing.T) {
 	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		m := sim.NewNewcomer(t, c, 1)
 		c.Network().SetName("pod.test", m.Addr)
-		m.Config.Advertise = "pod.test:9000"
+		c.Network().SetName("seed.test", c.Addr("alpha"))
+		m.Config.Advertise, m.Config.Join = "pod.test:9000", "seed.test:8318"
 		m.Start(t).Close()
 		sim.AwaitEntries(t, c, 3, "host1 pod.test:9000")
 
 		// The node corrects its entry although its contact is gone.
 		m.Addr = sim.NewcomerAddr(2)
 		c.Network().SetName("moved.test", m.Addr)
-		m.Config.Advertise, m.Config.Join = "moved.test", sim.SilentAddr(c, 1).String()+":8318"
+		c.Network().SetName("seed.test", sim.SilentAddr(c, 1))
+		m.Config.Advertise = "moved.test"
 		node := m.Start(t)
 		sim.AwaitEntries(t, c, 3, "host1 moved.test:9000")
 		c.Await("no problems", func() bool { return node.Status().Healthy() })

@@ -290,3 +290,74 @@ func TestRetiredInLastRun(t *testing.T) {
 		}
 	})
 }
+
+// A copy of a stopped member must not take its place. It has no list, so only its seeds tell it from
+// a member that has moved.
+func TestCopyWithOtherSeeds(t *testing.T) {
+	long.Test(t)
+	for _, hostNames := range []bool{false, true} {
+		withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+			if s.publish(3); hostNames {
+				s.configure = advertiseOwnName
+			}
+			nodes := s.startOn(0, 1, 2)
+			time.Sleep(3 * time.Second) // the nodes save their addresses
+			nodes[2].Close()
+			s.network.SetName("staging", s.addr(7), s.addr(8), s.addr(9))
+			s.network.SetName("app-2.staging", s.addr(9))
+			s.disks[9] = s.disks[2].Clone()
+
+			for start := range 2 {
+				clone, err := s.start(9, func(c *kith.Config) {
+					if c.Name, c.Join = "app-2", "staging:7000"; hostNames {
+						c.Advertise = "app-2.staging"
+					}
+				})()
+				if clone == nil || err == nil {
+					t.Fatalf("host names: %t, start %d: the copy must run and not be ready, got error %v", hostNames, start, err)
+				}
+				for _, m := range append(nodes[0].Members(), nodes[1].Members()...) {
+					if m.Addr.Addr() == s.addr(9) {
+						t.Errorf("host names: %t, start %d: the original cluster has met the copy", hostNames, start)
+					}
+				}
+				clone.Close()
+			}
+
+			s.oneCluster(s.start(2))
+		})
+	}
+}
+
+// Members that have moved find each other at their new seeds, although none can join when it starts.
+func TestMembersMoveToOtherSeeds(t *testing.T) {
+	long.Test(t)
+	for _, hosts := range [][]int{{10, 11, 12}, {10, 11, 2}, {10, 1, 2}, {1, 2, 0}, {10, 11}, {10}} {
+		t.Run(fmt.Sprint(hosts), func(t *testing.T) {
+			withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+				s.config.Expect = len(hosts)
+				closeReplicas(s.startOn([]int{0, 1, 2}[:len(hosts)]...))
+
+				var addrs []netip.Addr
+				for _, h := range hosts {
+					addrs = append(addrs, s.addr(h))
+				}
+				s.network.SetName("moved", addrs...)
+				s.config.Join = "moved:7000"
+				s.awaitHosts(s.startOn(hosts...), hosts...)
+			})
+		})
+	}
+}
+
+// A member that has moved and kept its seeds does not depend on them.
+func TestMemberMovesWithStaleSeeds(t *testing.T) {
+	long.Test(t)
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		nodes := s.startOn(0, 1, 2)
+		nodes[2].Close()
+		s.publishHosts(20)
+		nodes[2] = s.oneCluster(s.start(2, s.at(2, 10)))[0]
+		s.awaitHosts(nodes, 0, 1, 10)
+	})
+}

@@ -145,7 +145,8 @@ func (p *production) rebuild(name, kind string, cutOff bool) {
 }
 
 // stage runs copies of the disks of these nodes on other machines, whose list has their own
-// addresses. They start one after each pause. Meanwhile the node called down, if any, is stopped.
+// addresses. They start one after each pause, and restart later. Meanwhile the node called
+// down, if any, is stopped.
 func (p *production) stage(copied []string, pause time.Duration, down string) {
 	list, machines := p.Peers(), make(map[string]*sim.Newcomer)
 	for i, entry := range list.Peers {
@@ -171,6 +172,11 @@ func (p *production) stage(copied []string, pause time.Duration, down string) {
 		time.Sleep(pause)
 	}
 	time.Sleep(25 * time.Second)
+	for i, name := range copied {
+		copies[i].Close()
+		copies[i] = sim.NoError(machines[name].TryStart(p.t.Context(), p.t))
+	}
+	time.Sleep(15 * time.Second)
 
 	when := fmt.Sprintf("beside copies of %v, with %q down", copied, down)
 	for _, node := range p.Nodes() {

@@ -25,13 +25,51 @@ func (r *Reconciler) StartAt(self *peers.Peer, machine []netip.Addr) {
 		return
 	}
 
+	r.away = isElsewhere(listed, self.Host(), machine)
+}
+
+// isElsewhere reports whether an entry names neither this host nor an address of this machine.
+func isElsewhere(listed *peers.Peer, host string, machine []netip.Addr) bool {
 	ip, _ := netip.ParseAddr(listed.IPAddr) // zero for a host name
-	r.away = !HasHost(listed, self.Host()) && !listed.IsLoopback() && !slices.Contains(machine, ip.Unmap())
+	return !HasHost(listed, host) && !listed.IsLoopback() && !slices.Contains(machine, ip.Unmap())
+}
+
+// MayBeCopy reports whether a node without a list of its own must start away (S3). That is the case
+// if the node no longer runs where it was listed, and all its seeds are new. The argument host is
+// the host that the node was told to advertise, if any.
+//
+// A new address alone is not enough. The seeds of a member that has really moved may be outdated,
+// and the member then needs the addresses of its last run.
+func (b Base) MayBeCopy(name, host string, machine []netip.Addr, seeds []string) bool {
+	listed, err := b.Read.Get(name)
+	isKnown := func(seed string) bool { return slices.Contains(b.Seeds, seed) }
+	return err == nil && isElsewhere(listed, host, machine) && len(b.Seeds) > 0 && !slices.ContainsFunc(seeds, isKnown)
+}
+
+// HideOthers returns a copy of list in which all peers except the named one have placeholders. A node
+// with that list reaches only the members that it finds at its seeds, or that call it.
+func HideOthers(list *peers.Peers, name string) *peers.Peers {
+	list = list.Clone()
+	for i, p := range list.Peers {
+		if p.Name != name && !HasVacated(p) {
+			list.Peers[i] = Vacate(list, p)
+		}
+	}
+	return list
+}
+
+// StartWithoutList states that the node has no list of its own, and stores the agreed list and the
+// seeds for its next start. If away is true, the node's first list comes from [HideOthers], and the
+// node keeps that list until it knows a leader. StartWithoutList must be called before the first Edit.
+func (r *Reconciler) StartWithoutList(seeds []string, away bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.listless, r.seeds, r.away = true, seeds, away
 }
 
 // checkAway clears away when that is due. mu is held.
 func (r *Reconciler) checkAway() {
-	if r.listless { // its list came from the cluster, so it has no other addresses
+	if r.listless && r.hadLeader {
 		r.away = false
 	}
 	if !r.away || !r.hadLeader || r.agreed == nil {

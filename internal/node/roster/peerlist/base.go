@@ -26,6 +26,8 @@ type Base struct {
 	Discovered bool `json:"discovered,omitempty"`
 	// Restored is the cluster's list at the last restore or recovery; see [Reconciler.Expected].
 	Restored *peers.Peers `json:"restored,omitempty"`
+	// Seeds are the addresses to join of a node that has no list of its own; see [Base.MayBeCopy].
+	Seeds []string `json:"seeds,omitempty"`
 }
 
 // LoadBase returns the Base in a state directory, or the zero value if there is none.

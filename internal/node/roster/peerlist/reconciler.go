@@ -102,6 +102,7 @@ type Reconciler struct {
 	standIn  *peers.Peers
 	file     string // see WriteBack
 	listless bool
+	seeds    []string // see StartWithoutList
 
 	written *peers.Peers // the agreed list whose changes the file has; belongs to Run
 
@@ -291,7 +292,10 @@ func (r *Reconciler) LastAgreed() *peers.Peers {
 // save replaces the base, and reports whether it has. It blocks for the disk.
 func (r *Reconciler) save(base Base) bool {
 	r.mu.Lock()
-	base.Restored = r.base.Restored
+	base.Restored, base.Seeds = r.base.Restored, r.base.Seeds
+	if len(r.seeds) > 0 && !r.away { // with the former seeds, the next start is away too
+		base.Seeds = r.seeds
+	}
 	r.mu.Unlock()
 
 	if r.dir != "" {

@@ -14,13 +14,12 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// WriteBack makes the node write changes of the agreed list to its peers file. If the node has no
-// list of its own, path is "", and the node only stores the agreed list for its next start.
-// WriteBack must be called before the first Edit.
+// WriteBack makes the node write changes of the agreed list to its peers file. It must be called
+// before the first Edit.
 func (r *Reconciler) WriteBack(path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.file, r.listless = path, path == ""
+	r.file = path
 }
 
 // Adopt makes the agreed list the own list of a node that has none, and creates the peers file. It
@@ -61,7 +60,7 @@ func (r *Reconciler) setOwn(list *peers.Peers) {
 // the file. After a failure, it tries again at the next change of either list.
 func (r *Reconciler) writeBack(ctx context.Context, agreed *peers.Peers) bool {
 	r.mu.Lock()
-	if r.listless {
+	if r.listless && !r.away {
 		r.own = agreed
 	}
 	r.written = cmp.Or(r.written, r.base.Agreed, r.base.Read, r.own)

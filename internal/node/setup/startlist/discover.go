@@ -58,6 +58,12 @@ func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d loca
 	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, false, err
 }
 
+// mayBeCopy reports whether the node must not dial the addresses of its last run. A node that writes
+// a peers file is exempt, because the file would get the placeholders.
+func (cfg Config) mayBeCopy(former locate.Run, self *endpoint.Config) bool {
+	return !cfg.WritePeers && former.Base.MayBeCopy(former.Name, self.JoinHost(), self.Host.Addresses, cfg.Contacts)
+}
+
 // hasOwnPort reports whether the entry of a run has the port that the node's settings lead to.
 func (cfg Config) hasOwnPort(run locate.Run) bool {
 	port, err := endpoint.SeedPort(cfg.JoinPort, cfg.Contacts)

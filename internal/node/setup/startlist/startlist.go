@@ -39,8 +39,11 @@ type Lists struct {
 	Joined bool
 	// Discovered reports that it came from the expected nodes instead, which may form a cluster.
 	Discovered bool
+	// Away reports that List has placeholders for the other peers; see [peerlist.Base.MayBeCopy].
+	Away bool
 
 	writeBack bool
+	seeds     []string
 }
 
 // Open reads the node's own list. A node without one, and every observer, gets the list from a
@@ -68,8 +71,12 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 		self.Log.Info("removed the peers file that this node wrote at its former address", "path", d.File.Path)
 		return Open(ctx, cfg, self)
 	}
-	discovered := false
+	discovered, away := false, false
 	if err == nil && d.Ask == locate.AskMember && !cfg.Observer {
+		if away = cfg.mayBeCopy(d.Former, self); away {
+			self.Log.Info("the address and all seeds differ from the last run: looking for the cluster only at the seeds")
+			d.Former.Base.Read = peerlist.HideOthers(d.Former.Base.Read, d.Former.Name)
+		}
 		if facts.Joined, discovered, err = cfg.discoverOrJoin(ctx, facts, d, self); err != nil {
 			return Lists{}, err
 		}
@@ -91,7 +98,9 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 		Edits:      peerlist.Source{Path: d.File.Path, Syncer: syncer, Copy: d.Copy.Path, Standalone: d.Source == locate.Standalone},
 		Joined:     d.Source == locate.FromMember && !discovered,
 		Discovered: discovered,
+		Away:       away && self.Joined == "",
 		writeBack:  cfg.WritePeers,
+		seeds:      cfg.Contacts,
 	}
 	self.Self, self.Cluster, self.OwnsEntry = d.Self, d.Cluster, l.Joined || cfg.Joins
 	self.Key, self.KeyFile = d.Key.Key, d.Key.Path
@@ -176,7 +185,7 @@ func (l Lists) Apply(edits *peerlist.Reconciler, self *peers.Peer) error {
 	}
 
 	if l.Edits.Path == "" {
-		edits.WriteBack("") // so that the node starts with the current list the next time
+		edits.StartWithoutList(l.seeds, l.Away)
 	}
 	if l.Joined {
 		return edits.Adopt(l.List)
