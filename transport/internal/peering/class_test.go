@@ -13,9 +13,6 @@ import (
 func step(t *rapid.T, from, to *end) bool {
 	batch := from.Next()
 	for _, m := range batch {
-		if kind := m.Frame[Headroom]; kind > FramePart && !from.out.extended {
-			t.Fatalf("a client gets kind %d", kind)
-		}
 		if err := to.put(m.Frame[Headroom:], m.Body, m.Two); err != nil {
 			t.Fatal(err)
 		}
@@ -29,8 +26,7 @@ func step(t *rapid.T, from, to *end) bool {
 func TestClasses(outer *testing.T) {
 	rapid.Check(outer, func(t *rapid.T) {
 		alpha, bravo := connect(outer)
-		alpha.out.extended, alpha.out.part = rapid.Bool().Draw(t, "extended"), LargeBody
-		bravo.out.extended = true
+		alpha.out.part = LargeBody
 
 		var classes []transport.Class
 		var bodies [][]byte

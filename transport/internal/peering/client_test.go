@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -41,6 +42,26 @@ func (e *end) replyTo(t testing.TB, p transport.Packet) {
 	setPacketID(head, packetID(p.Head))
 	if err := e.Send(transport.Packet{Head: head, Body: p.Body}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// A client answers no pings, so a flush ends when the packets before it have been sent.
+func TestFlushToClient(t *testing.T) {
+	e := newEnd(t, "bravo", "")
+	if err := e.putFrames("id", "", "subject", "body"); err != nil {
+		t.Fatal(err)
+	}
+	if !wakeup.IsClosed(e.Flush()) {
+		t.Error("a flush waits, although nothing is queued")
+	}
+
+	e.replyTo(t, e.packets[0])
+	done := e.Flush()
+	if wakeup.IsClosed(done) {
+		t.Error("a flush ends before the reply is sent")
+	}
+	if got := e.sent(); len(got) != 1 || !wakeup.IsClosed(done) {
+		t.Errorf("the client got %q; the flush has ended: %v", got, wakeup.IsClosed(done))
 	}
 }
 

@@ -5,7 +5,7 @@ import "fmt"
 // flush is a call of Session.Flush that waits.
 type flush struct {
 	done  chan struct{}
-	ahead int // the bytes to send before the flush ends; used if the other end answers no pings
+	ahead int // the bytes to send before the flush ends; only for clients
 }
 
 // Flush implements transport.ClassConn.
@@ -13,10 +13,10 @@ func (s *Session) Flush() <-chan struct{} {
 	done := make(chan struct{})
 	_ = s.change(func(q *queue) error { // after an error, the connection has ended
 		q.flushes = append(q.flushes, flush{done, q.bytes.total()})
-		if q.extended {
-			q.bulk = append(q.bulk, Message{Frame: newFrame(1, FramePing)})
-		} else {
+		if q.toClient {
 			q.flushed(0)
+		} else {
+			q.bulk = append(q.bulk, Message{Frame: newFrame(1, FramePing)})
 		}
 		return nil
 	})
@@ -24,7 +24,7 @@ func (s *Session) Flush() <-chan struct{} {
 }
 
 // flushed notes that n bytes of packets were sent, and ends the flushes that are complete. It is
-// used if the other end does not answer pings.
+// for clients, which answer no pings.
 func (q *queue) flushed(n int) {
 	for i := range q.flushes {
 		q.flushes[i].ahead -= n

@@ -39,7 +39,7 @@ const (
 	wireVersion = 1
 	// MaxName is the maximum length of a name in a greeting, in bytes.
 	MaxName = 255
-	// flagExtended is the bit of Greeting.Extended in the flags of a greeting.
+	// flagExtended ends every greeting. Without it, release 0.12.0 sends no kind from FrameBulk on.
 	flagExtended = 1
 )
 
@@ -56,7 +56,6 @@ const (
 	RefusedStale                       // a newer incarnation is connected
 	RefusedNoHello                     // the first message was not a hello
 	RefusedMalformed                   // malformed message
-	RefusedCrowded                     // too many clients; sent by nodes up to 0.2
 )
 
 var (
@@ -71,28 +70,17 @@ type Greeting struct {
 	Heartbeat time.Duration // milliseconds on the wire
 	To        string        // empty in a welcome
 	ClusterID string        // the sender's; empty in a welcome, and without a cluster
-	Extended  bool          // the sender understands the kinds from FrameBulk to FramePong; every node does
 }
 
 // AppendHello appends a hello to dst.
 func AppendHello(dst []byte, g Greeting) []byte {
 	dst = appendName(appendGreeting(dst, FrameHello, g), g.To)
-	if g.ClusterID == "" && !g.Extended {
-		return dst
-	}
-	return appendFlags(appendName(dst, g.ClusterID), g)
+	return append(appendName(dst, g.ClusterID), flagExtended)
 }
 
 // AppendWelcome appends a welcome to dst.
 func AppendWelcome(dst []byte, g Greeting) []byte {
-	return appendFlags(appendGreeting(dst, FrameWelcome, g), g)
-}
-
-func appendFlags(dst []byte, g Greeting) []byte {
-	if !g.Extended {
-		return dst
-	}
-	return append(dst, flagExtended)
+	return append(appendGreeting(dst, FrameWelcome, g), flagExtended)
 }
 
 func appendGreeting(dst []byte, kind byte, g Greeting) []byte {
@@ -119,22 +107,12 @@ func ParseGreeting(frame []byte) (g Greeting, err error) {
 	rest := frame[14:]
 	if g.From.Name, rest, err = cutName(rest); err == nil && frame[0] == FrameHello {
 		g.To, rest, err = cutName(rest)
-		g.ClusterID, rest = cutClusterID(rest)
+		g.ClusterID, _, _ = cutName(rest) // it may be empty
 	}
 	if err != nil {
 		return Greeting{}, err
 	}
-	g.Extended = len(rest) > 0 && rest[0]&flagExtended != 0
 	return g, nil
-}
-
-// cutClusterID is cutName for a field that may be empty or missing.
-func cutClusterID(b []byte) (id string, rest []byte) {
-	if len(b) > 0 && b[0] == 0 {
-		return "", b[1:]
-	}
-	id, rest, _ = cutName(b)
-	return id, rest
 }
 
 func cutName(b []byte) (name string, rest []byte, err error) {

@@ -80,7 +80,7 @@ func (p *peer) connect(addresses []string) (opened bool, err error) {
 func (p *peer) run(c Connection) (opened bool, err error) {
 	s := p.node.newSession(c, p.endpoint)
 	s.dialed = p.name
-	hello := Greeting{From: p.node.setup.Self, Heartbeat: p.node.heartbeat, To: p.name, Extended: true}
+	hello := Greeting{From: p.node.setup.Self, Heartbeat: p.node.heartbeat, To: p.name}
 	if cluster := p.node.setup.Cluster; cluster != nil {
 		hello.ClusterID = cluster.ClusterID()
 	}

@@ -76,9 +76,8 @@ func newFrame(size int, kind byte) []byte {
 type queue struct {
 	bundles    *sync.Pool // buffers from newBundle
 	bodies     *bodyPool
-	extended   bool      // see Greeting.Extended
 	part       int       // partSize or sealedSize
-	toClient   bool      // the other end is a client: no bundles, no window
+	toClient   bool      // the other end is a client: no bundles, no window, no pings
 	urgent     []Message // messages that are not packets; the window does not apply to them
 	waiting    []Message
 	spare      []Message // an empty slice to reuse for waiting
@@ -100,7 +99,7 @@ func (q *queue) add(class transport.Class, p transport.Packet, copied *[]byte) {
 	size := p.Size()
 	q.bytes[class] += size
 	if class == transport.Bulk {
-		if q.extended && len(p.Body) > 0 {
+		if len(p.Body) > 0 {
 			q.bulk = q.appendParts(q.bulk, FrameBulk, FrameBulkPart, class, p)
 			return
 		}
@@ -224,7 +223,7 @@ func (q *queue) done(batch []Message) {
 			q.bytes[class] -= size
 		}
 		q.mixed -= m.size[transport.Bulk]
-		if !q.extended {
+		if q.toClient {
 			q.flushed(m.size.total())
 		}
 

@@ -256,9 +256,8 @@ func (s *Session) setOpen(g Greeting) (wake bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.isOpen, s.remote, s.beat = true, g.From, max(g.Heartbeat, s.node.heartbeat)
-	s.out.extended = g.Extended
 	if g.From.Name != "" && s.dialed == "" {
-		welcome := Greeting{From: s.node.setup.Self, Heartbeat: s.node.heartbeat, Extended: g.Extended}
+		welcome := Greeting{From: s.node.setup.Self, Heartbeat: s.node.heartbeat}
 		s.out.urgent = append(s.out.urgent, Message{Frame: AppendWelcome(make([]byte, Headroom), welcome)})
 	}
 	return s.out.claim()
