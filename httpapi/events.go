@@ -121,7 +121,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 		h.log.Debug("http stream failed", "remote", r.RemoteAddr, "error", s.err)
 	} else if r.Context().Err() == nil || errors.Is(err, errShutdown) {
 		s.more = false
-		s.send("", httpwire.EventEnd, httpwire.Ending{Reason: err.Error()})
+		s.send(httpwire.EventEnd, httpwire.Ending{Reason: err.Error()})
 	}
 	return nil
 }
@@ -188,9 +188,9 @@ func (s *eventStream) open() {
 	s.write([]byte(": kith\n\n"))
 }
 
-// send sends an event. A client can resume the stream after an event with an ID.
-func (s *eventStream) send(id, event string, data any) error {
-	return s.sendEncoded(encodeEvent(id, event, data))
+// send sends an event that has no ID.
+func (s *eventStream) send(event string, data any) error {
+	return s.sendEncoded(encodeEvent("", event, data))
 }
 
 // sendEncoded sends an event, unless encoding it has failed with err.

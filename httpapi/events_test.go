@@ -28,7 +28,7 @@ func TestStreamFlushesBeforeWaiting(t *testing.T) {
 		if value != "change" {
 			return nil
 		}
-		return s.send("", value, value)
+		return s.send(value, value)
 	}
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -76,7 +76,7 @@ func (h *Handler) streamService(w http.ResponseWriter, r *http.Request, name str
 			return nil
 		}
 		last = view
-		return s.send("", httpwire.EventView, view)
+		return s.send(httpwire.EventView, view)
 	}, func(ctx context.Context) iter.Seq2[service.View, error] {
 		return h.serviceReader().Watch(ctx, name, nil)
 	})

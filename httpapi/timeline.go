@@ -34,7 +34,7 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 			return p.err
 		}
 
-		return serveStream(h, w, r, func(s *eventStream, e kith.TimelineEvent) error { return s.send("", httpwire.EventHappened, e) },
+		return serveStream(h, w, r, func(s *eventStream, e kith.TimelineEvent) error { return s.send(httpwire.EventHappened, e) },
 			func(ctx context.Context) iter.Seq2[kith.TimelineEvent, error] {
 				return h.node.WatchTimeline(ctx, since)
 			})

@@ -102,7 +102,7 @@ func (l *lockCommand) run(ctx context.Context) error {
 	s.Command = &supervise.Command{Argv: l.argv}
 	s.Env = func(supervise.Position) []string {
 		token := strconv.FormatUint(held.Token(), 10)
-		return session.env(l.app, "KITH_LOCK="+l.lock, "KITH_TOKEN="+token, l.fenceEnv(held))
+		return session.env("KITH_LOCK="+l.lock, "KITH_TOKEN="+token, l.fenceEnv(held))
 	}
 
 	switch o := s.Run(ctx); {

@@ -143,7 +143,7 @@ func (r *runCommand) serve(ctx context.Context, session *session, member client.
 func (r *runCommand) within(p supervise.Position) bool { return p.Rank < int(r.count) }
 
 func (r *runCommand) env(s *session, member client.Member, p supervise.Position) []string {
-	return s.env(r.app,
+	return s.env(
 		"KITH_GROUP="+r.group,
 		"KITH_TOKEN="+strconv.FormatUint(member.Token(), 10),
 		"KITH_RANK="+strconv.Itoa(p.Rank),

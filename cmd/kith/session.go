@@ -92,6 +92,6 @@ func lost(what, name string, cause error) error {
 }
 
 // env returns the environment of jobs.
-func (s *session) env(a *app, more ...string) []string {
+func (s *session) env(more ...string) []string {
 	return slices.Concat([]string{"KITH_NAME=" + s.name, "KITH_CLIENT_ID=" + s.ID()}, s.agent.env(), more)
 }

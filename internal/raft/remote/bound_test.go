@@ -154,7 +154,7 @@ func TestRevocationsAndFences(t *testing.T) {
 		}
 
 		noError(remote.Revoke(ctx, bravo, lockK, held.Token()))
-		want := []remote.Revocation{{Kind: lockK.Kind, Queue: "k", Name: "m", Token: held.Token()}}
+		want := []remote.Revocation{{Kind: lockK.Kind, Queue: "k", Token: held.Token()}}
 		if got := remote.Revocations(ctx, charlie, held.Session()); !slices.Equal(got, want) {
 			t.Errorf("revocations: %v", got)
 		}

@@ -32,8 +32,6 @@ type Revocation struct {
 	Kind statepb.QueueName_Kind
 	// Queue is the name of the lock or group. For a shard, see state.ShardOfLock.
 	Queue string
-	// Name is the name of the holder, as users see it.
-	Name  string
 	Token uint64
 }
 
@@ -53,7 +51,7 @@ func Revocations(ctx context.Context, r Replica, session uint64) (all []Revocati
 	_ = r.View(func(m *state.Machine) {
 		for q, s := range m.SessionSlots(session) {
 			if s.Revoked && q.Name != handles {
-				all = append(all, Revocation{q.Kind, q.Name, queue.Name(s.Member), s.FencingToken()})
+				all = append(all, Revocation{q.Kind, q.Name, s.FencingToken()})
 			}
 		}
 	})

@@ -15,7 +15,6 @@ const afterAll = "\xff"
 // not change with it. They may be read at any time, also concurrently.
 type FrozenKeys struct {
 	Revision uint64
-	Time     uint64 // agreed time
 
 	items keytree.View[version]
 }
@@ -25,7 +24,7 @@ type FrozenKeys struct {
 func (m *Machine) Keys() FrozenKeys {
 	m.copying.Lock()
 	defer m.copying.Unlock()
-	return FrozenKeys{Revision: m.revision, Time: m.time, items: m.items.Freeze()}
+	return FrozenKeys{Revision: m.revision, items: m.items.Freeze()}
 }
 
 // Get returns the key's item, or false if there is none.

@@ -39,10 +39,10 @@ type Config struct {
 	Record func(*peers.Peers) error
 }
 
-// Result is a list to form a cluster with, or the news that a cluster exists.
+// Result is the outcome of [Run].
 type Result struct {
+	// Exists means that a cluster exists. Otherwise Config.Record has stored the list to form one with.
 	Exists bool
-	List   *peers.Peers
 }
 
 // node is the state of Run.
@@ -77,9 +77,8 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 
 		found, waits := n.publish(seeds)
 		if len(waits) == 0 {
-			var list *peers.Peers
-			if list, waits, err = n.advance(found); len(waits) == 0 {
-				return Result{List: list}, err
+			if waits, err = n.advance(found); len(waits) == 0 {
+				return Result{}, err
 			}
 		}
 
@@ -110,25 +109,25 @@ func (n *node) publish(seeds []seed) (found reports, waits []string) {
 	return found, waits
 }
 
-// advance records a set if the reports allow it. It returns the list to start with, or what to wait
-// for.
-func (n *node) advance(found reports) (list *peers.Peers, waits []string, err error) {
+// advance records a set if the reports allow it. It returns what to wait for before the start.
+func (n *node) advance(found reports) (waits []string, err error) {
 	set, waits := found.decide(n.self.Name)
 	if len(waits) > 0 {
-		return nil, waits, nil
+		return waits, nil
 	}
-	if list, err = found.list(set); err != nil {
-		return nil, []string{err.Error()}, nil
+	list, err := found.list(set)
+	if err != nil {
+		return []string{err.Error()}, nil
 	}
 	if err := n.Record(list); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	own := found[n.self.Name]
 	own.Set = set
 	found[n.self.Name] = own
 	n.latest.Store(&own)
-	return list, found.missing(set, len(set)), nil
+	return found.missing(set, len(set)), nil
 }
 
 // listen opens the control port, for requests to join only. A bootstrap that could probe this node
