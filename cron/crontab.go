@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/filewatch"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 const (
@@ -133,7 +134,7 @@ func (c *crontab) read() filewatch.Content {
 // apply schedules the jobs of text instead of the former ones.
 func (c *crontab) apply(text []byte) {
 	lines := parseCrontab(text, c.options)
-	maps.DeleteFunc(c.entries, func(_ string, e *entry) bool { return e.removed && isClosed(e.ended) })
+	maps.DeleteFunc(c.entries, func(_ string, e *entry) bool { return e.removed && wakeup.IsClosed(e.ended) })
 	scheduled := slices.ContainsFunc(slices.Collect(maps.Values(c.entries)), func(e *entry) bool { return !e.removed })
 
 	if scheduled && !isComplete(text, lines) {
@@ -196,15 +197,6 @@ func (c *crontab) replaceJobs(lines []line, kept map[int]string) int {
 		c.entries[name].text = l.text
 	}
 	return len(wanted)
-}
-
-func isClosed(c chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // startJob schedules a job as soon as the former job of that name has ended.

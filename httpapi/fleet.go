@@ -8,25 +8,11 @@ import (
 
 // fleet returns what the node, whose status is s, knows about the others.
 func (h *Handler) fleet(s kith.Status) health.Fleet {
-	f := health.Fleet{List: h.node.Peers(), Members: h.node.Members(), Voters: voterNames(s.Consensus)}
+	f := health.Fleet{List: h.node.Peers(), Members: h.node.Members(), Voters: health.Voters(s.Consensus)}
 	if s.Consensus != nil {
 		for _, o := range s.Consensus.Observers {
 			f.Registered = append(f.Registered, kithtype.ConsensusObserver(o))
 		}
 	}
 	return f
-}
-
-// voterNames returns the names of the voters. s may be nil.
-func voterNames(s *kith.ConsensusStatus) (names []string) {
-	if s == nil {
-		return nil
-	}
-
-	for _, m := range s.Members {
-		if m.Voter {
-			names = append(names, m.Name)
-		}
-	}
-	return names
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,13 +73,9 @@ func (m *memberlistLog) blockedUDP(line string) bool {
 
 // expected reports whether line is an error that every dead, restarting or leaving peer causes.
 func expected(line string) bool {
-	for _, s := range []string{"Push/Pull with", "Failed fallback TCP ping", "Failed to send", "Conflicting address",
-		"Failed push/pull merge", "Failed to receive", "Failed to read"} {
-		if strings.Contains(line, s) {
-			return true
-		}
-	}
-	return false
+	parts := []string{"Push/Pull with", "Failed fallback TCP ping", "Failed to send", "Conflicting address",
+		"Failed push/pull merge", "Failed to receive", "Failed to read"}
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(line, part) })
 }
 
 // allow accepts each kind of line once a minute. The kind is the text before any address, label or

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 // verifyTimeout limits the probe of a name's holder. It is shorter than the timeout of the handshake
@@ -87,10 +88,8 @@ func (g *Gossip) resolveConflicts() {
 		case rival := <-g.rivals:
 			g.probeRival(rival)
 		}
-		select {
-		case <-g.ctx.Done():
+		if !wakeup.Sleep(g.ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

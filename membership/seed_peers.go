@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
@@ -51,10 +52,7 @@ func retryAfter(n int, err error) time.Duration {
 	if errors.Is(err, ErrNamePending) || errors.Is(err, ErrLeaving) {
 		return pendingRetry
 	}
-	d := maxRetry
-	if shift := n - 1; shift < 6 {
-		d = minRetry << shift
-	}
+	d := retry.Backoff{Min: minRetry, Max: maxRetry}.After(n)
 	return d - time.Duration(rand.Int64N(int64(d/4)))
 }
 

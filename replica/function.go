@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/kith-go/kith/internal/base/wakeup"
 )
 
 var errReturnedEarly = errors.New("it has returned before the stop; run work that ends in a goroutine of your own")
@@ -41,6 +43,6 @@ func await(ctx context.Context, done <-chan struct{}) bool {
 	case <-done:
 		return true
 	case <-ctx.Done():
-		return isClosed(done)
+		return wakeup.IsClosed(done)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
@@ -80,7 +81,7 @@ func TestRollingRestartFailsNoCall(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 			owned.Handle(func(ctx context.Context, _ transport.Message) (transport.Message, error) {
 				time.Sleep(30 * time.Millisecond)
-				if ctx.Err() != nil || isClosed(owned.Draining()) {
+				if ctx.Err() != nil || wakeup.IsClosed(owned.Draining()) {
 					t.Errorf("shard %d has finished before its call", owned.Index())
 				}
 				handled.Add(1)
@@ -125,15 +126,6 @@ func TestRollingRestartFailsNoCall(t *testing.T) {
 			t.Errorf("%d calls handled, %d answered", handled.Load(), answered.Load())
 		}
 	})
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 func TestCallThatMayHaveRunIsNotRepeated(t *testing.T) {

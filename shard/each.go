@@ -163,7 +163,7 @@ func (e *each[T]) settle(calls map[string]*keyCall, key string, now kv.Entry) (s
 
 	if c.stopped == nil {
 		if now.Created == c.entry.Created && bytes.Equal(now.Value, c.entry.Value) {
-			return isClosed(c.done) && c.failed
+			return wakeup.IsClosed(c.done) && c.failed
 		}
 
 		cause := ErrKeyChanged
@@ -173,7 +173,7 @@ func (e *each[T]) settle(calls map[string]*keyCall, key string, now kv.Entry) (s
 		c.cancel(cause)
 		c.stopped = e.set.queues.Stragglers().Add(fmt.Sprintf("a key of %q", e.set.name), fmt.Errorf("%w: %q", cause, key))
 	}
-	if !isClosed(c.done) {
+	if !wakeup.IsClosed(c.done) {
 		return false // the call marks the key again when it ends
 	}
 

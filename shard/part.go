@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -140,7 +141,7 @@ func (m *localMember) addPart(index int) *part {
 // finished. It returns false while a command is in progress.
 func (m *localMember) collect(p *part) bool {
 	if c := p.command; c != nil {
-		if !isClosed(c.done) {
+		if !wakeup.IsClosed(c.done) {
 			return false
 		}
 
@@ -158,7 +159,7 @@ func (m *localMember) collect(p *part) bool {
 		return true
 	}
 
-	done := isClosed(p.shard.done)
+	done := wakeup.IsClosed(p.shard.done)
 	m.followFailure(p)
 	m.followLoading(p)
 	if !done {

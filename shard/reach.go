@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/shard/internal/rules"
@@ -44,7 +45,7 @@ type prober struct {
 func (m *localMember) probe() (wake time.Time) {
 	p := &m.prober
 	if p.probing != nil {
-		if !isClosed(p.probing.done) {
+		if !wakeup.IsClosed(p.probing.done) {
 			return time.Time{}
 		}
 		p.Add(p.targets, p.results, m.view.Peers())

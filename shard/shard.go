@@ -196,13 +196,3 @@ func (s *Shard) checkIdle() {
 		s.signalDraining()
 	}
 }
-
-// isClosed reports whether c is closed. Nothing may ever be sent on c.
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -37,12 +38,7 @@ func (t *target) explain(err error) string {
 // remedy recognizes errors by their text in lower case, because their codes differ between versions.
 func (t *target) remedy(text string) string {
 	has := func(parts ...string) bool {
-		for _, part := range parts {
-			if strings.Contains(text, part) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 	}
 
 	switch {

@@ -2,6 +2,7 @@ package memdisk
 
 import (
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -131,9 +132,7 @@ func (m *mount) List(dir string) (names []string, err error) {
 		if fault != nil {
 			return &os.PathError{Op: "list", Path: dir, Err: fault}
 		}
-		for name := range m.d.dirs[dir].now {
-			names = append(names, name)
-		}
+		names = slices.AppendSeq(names, maps.Keys(m.d.dirs[dir].now))
 		for path := range m.d.dirs {
 			if path != dir && filepath.Dir(path) == dir {
 				names = append(names, filepath.Base(path))

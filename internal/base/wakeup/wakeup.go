@@ -25,6 +25,16 @@ func Signal(c chan<- struct{}) {
 	}
 }
 
+// IsClosed reports whether c is closed. Nothing may ever be sent on c. It does not block.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 // InVirtualTime reports whether the caller runs in a bubble of testing/synctest, whose clock does
 // not follow the system's. There time.Now has no monotonic reading for Round to strip.
 func InVirtualTime() bool {

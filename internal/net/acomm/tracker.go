@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 )
@@ -85,13 +87,10 @@ func (t *Tracker) Stop(ctx context.Context) {
 	server.Close()
 }
 
-func (t *Tracker) ids() (ids []string) {
+func (t *Tracker) ids() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id := range t.pending {
-		ids = append(ids, id)
-	}
-	return ids
+	return slices.Collect(maps.Keys(t.pending))
 }
 
 // Len returns the number of requests without a response.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"slices"
 )
 
 // AskIdentity asks the node at a control port for its identity, for a program that is not a node.
@@ -44,12 +45,7 @@ const (
 // FailureOf classifies an error of Dial, "" for nil.
 func FailureOf(err error) Failure {
 	is := func(known ...error) bool {
-		for _, k := range known {
-			if errors.Is(err, k) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(known, func(k error) bool { return errors.Is(err, k) })
 	}
 	switch {
 	case err == nil:

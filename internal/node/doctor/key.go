@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/base/phrase"
@@ -50,10 +51,5 @@ func KeyFile(path string, inUse clusterkey.Key) []string {
 
 // accepts reports whether a node with the key a accepts connections from a node with the key b.
 func accepts(a, b clusterkey.Key) bool {
-	for _, accepted := range a.All() {
-		if accepted.Fingerprint() == b.Fingerprint() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a.All(), func(k clusterkey.Key) bool { return k.Fingerprint() == b.Fingerprint() })
 }

@@ -27,8 +27,12 @@ type Fleet struct {
 	Registered []kithtype.ConsensusObserver
 }
 
-// Voters returns the names of the voters in s.
+// Voters returns the names of the voters in s, which may be nil.
 func Voters(s *kithtype.ConsensusStatus) (names []string) {
+	if s == nil {
+		return nil
+	}
+
 	for _, m := range s.Members {
 		if m.Voter {
 			names = append(names, m.Name)

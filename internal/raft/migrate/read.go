@@ -103,7 +103,7 @@ func (d directory) readLog(m *machine) ([]wal.Entry, wal.State, error) {
 	// The log does not continue the snapshot if the node crashed just after it received the
 	// snapshot.
 	var entries []wal.Entry
-	if last >= m.index && termAt(found, m.index) == m.term {
+	if last >= m.index && found.TermAt(m.index) == m.term {
 		entries = found.Entries[m.index-found.Index:]
 	}
 
@@ -113,13 +113,6 @@ func (d directory) readLog(m *machine) ([]wal.Entry, wal.State, error) {
 			ErrDamaged, d.join(logDir), last, hard.Commit)
 	}
 	return entries, hard, nil
-}
-
-func termAt(log *wal.Recovered, index uint64) uint64 {
-	if index == log.Index {
-		return log.Term
-	}
-	return log.Entries[index-log.Index-1].Term
 }
 
 // convertState applies the entries to m. It returns the state at the commit index, and the effects

@@ -14,6 +14,14 @@ type Recovered struct {
 	State       State
 }
 
+// TermAt returns the term of an entry. index must be r.Index, or that of one of the entries.
+func (r *Recovered) TermAt(index uint64) uint64 {
+	if index == r.Index {
+		return r.Term
+	}
+	return r.Entries[index-r.Index-1].Term
+}
+
 // Open opens the log in dir, or creates it, and returns its content. It discards an unfinished
 // batch that a crash has left, and makes the rest durable.
 //

@@ -50,12 +50,7 @@ func inspect(sector []byte, number int, generation uint32) (c condition, first b
 }
 
 func allZero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 })
 }
 
 // sectorsFor returns how many sectors a batch of n bytes needs.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -141,9 +142,7 @@ func (all *Manager) EndMissing(m *state.Machine) {
 	if all.own != nil {
 		missing = append(missing, all.own.ID)
 	}
-	for id := range all.clients {
-		missing = append(missing, id)
-	}
+	missing = slices.AppendSeq(missing, maps.Keys(all.clients))
 	all.mu.Unlock()
 	all.Ended(slices.DeleteFunc(missing, func(id uint64) bool { _, ok := m.Session(id); return ok }))
 }

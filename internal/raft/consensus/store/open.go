@@ -134,7 +134,7 @@ func (s *Store) restoreLog(found *wal.Recovered, base, baseTerm uint64) error {
 		return fmt.Errorf("%w: the log begins after %d, the newest snapshot is of %d",
 			outcome.ErrStateLost, found.Index, base)
 	}
-	if last < base || termAt(found, base) != baseTerm {
+	if last < base || found.TermAt(base) != baseTerm {
 		// The log is new, or the node crashed while its newest snapshot was ahead of its log.
 		if err := s.wal.Reset(base, baseTerm, hard); err != nil {
 			return err
@@ -153,12 +153,4 @@ func (s *Store) restoreLog(found *wal.Recovered, base, baseTerm uint64) error {
 		return nil
 	}
 	return writeMember(s.cfg.FS, s.cfg.Dir, s.cfg.Cluster.GetId(), s.cfg.Self)
-}
-
-// termAt returns the term of an entry in the log.
-func termAt(found *wal.Recovered, index uint64) uint64 {
-	if index == found.Index {
-		return found.Term
-	}
-	return found.Entries[index-found.Index-1].Term
 }
