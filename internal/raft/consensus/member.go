@@ -130,7 +130,7 @@ func Start(cfg Config) (*Replica, error) {
 func newMember(c *core) *member {
 	m := &member{core: c, roster: newRoster(&c.facts), writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
 	m.detector = crash.NewDetector(crashHost{m}, c.cfg.RefusalMeansCrash)
-	m.settling = settling{facts: &c.facts, roster: m.roster, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
+	m.settling = settling{facts: &c.facts, roster: m.roster, incarnation: c.cfg.Incarnation}
 	c.driver = m
 	return m
 }
