@@ -39,9 +39,11 @@ type peerConn struct {
 	expiry expiry       // accepted: the deadlines of plain requests
 	socket subSocket    // accepted: the subscriptions of a SUB socket
 
-	gotOneWay  lastUse     // accepted: the connection has carried messages from Send
-	unflushed  lastUse     // both: this node has sent something that Drain waits for
-	peerDrains atomic.Bool // dialed: see announceDrain
+	gotOneWay lastUse    // accepted: the connection has carried messages from Send
+	unflushed lastUse    // both: this node has sent something that Drain waits for
+	gate      oneWayGate // dialed: see announceDrain
+
+	firstRoundTrip <-chan struct{} // dialed: see sendOneWay
 
 	offerRefused chan struct{} // dialed: wakes keepOffering
 	nextWarning  atomic.Int64  // both: uptime; see warn
@@ -56,6 +58,10 @@ func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
 	conn := &peerConn{m: m, conn: withClasses(c), remote: r, peer: p, closed: make(chan struct{})}
 	conn.offerRefused = make(chan struct{}, 1)
 	conn.announced.init()
+	if r.Dialed {
+		conn.firstRoundTrip = conn.conn.Flush()
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.opened++
@@ -230,7 +236,7 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 		c.deliver(h.id, answer{header: h.header(), body: body})
 	case kindError:
 		if h.id == 0 && status(h.value) == statusClosing {
-			c.peerDrains.Store(true)
+			c.gate.shut()
 		}
 		c.deliver(h.id, answer{err: decodeError(h, body)})
 	case kindPublish:

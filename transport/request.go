@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"sync/atomic"
 	"time"
@@ -200,22 +201,42 @@ func notSent(err error) error {
 // reported. Send has the same errors as Request. After an error, nothing was sent.
 //
 // A peer that has called Drain counts as down, so Send waits until that peer has restarted. If this
-// node is draining too, Send to such a peer fails at once.
+// node is draining too, Send to such a peer fails at once. A new connection needs one round trip to
+// show whether the peer drains. Send waits for the end of that round trip, even with FailFast.
 func (m *Messenger) Send(ctx context.Context, peer, subject string, body []byte, opts ...CallOption) error {
 	o := applyOptions(opts)
 	msg := Message{Subject: subject, Header: withTrace(ctx, o.header), Body: body}
 	err := m.checkMessage(msg)
 	if err == nil {
 		err = m.call(ctx, peer, o.failFast, func(c *peerConn) (final bool, err error) {
-			if c.peerDrains.Load() {
-				return m.drain.begun.Load(), notDone(ErrUnreachable, "%s is stopping", peer)
-			}
-			err = c.send(packet{kind: kindSend, subject: subject, header: msg.Header, body: body})
-			c.unflushed.note(c.m)
-			return false, notSent(err)
+			return c.sendOneWay(ctx, msg)
 		})
 	}
 	return outcome.With("send to "+peer, subject, err, outcome.NotDone)
+}
+
+// sendOneWay sends a message from Send, unless the peer drains. See Messenger.call for final.
+func (c *peerConn) sendOneWay(ctx context.Context, msg Message) (final bool, err error) {
+	// Drain does not wait for the messages of a connection that opens after Drain has begun. The
+	// peer announces the drain as soon as it accepts such a connection, so the announcement arrives
+	// within the first round trip.
+	if !isClosed(c.firstRoundTrip) {
+		select {
+		case <-c.firstRoundTrip:
+		case <-c.closed:
+			return false, notSent(ErrUnreachable)
+		case <-ctx.Done():
+			return true, notDone(fmt.Errorf("%w: %w", ErrUnreachable, context.Cause(ctx)), "%s has not answered yet", c.remote.Name)
+		}
+	}
+
+	if !c.gate.enter() {
+		return c.m.drain.begun.Load(), notDone(ErrUnreachable, "%s is stopping", c.remote.Name)
+	}
+	defer c.gate.leave()
+	err = c.send(packet{kind: kindSend, subject: msg.Subject, header: msg.Header, body: msg.Body})
+	c.unflushed.note(c.m)
+	return false, notSent(err)
 }
 
 // Send is Messenger.Send to this peer.

@@ -31,6 +31,7 @@ func runEngine(t *testing.T, newEngine constructor) {
 	t.Run("WrongAddress", func(t *testing.T) { wrongAddress(t, newEngine) })
 	t.Run("Endpoints", func(t *testing.T) { endpoints(t, newEngine) })
 	t.Run("DifferentKeys", func(t *testing.T) { differentKeys(t, newEngine) })
+	t.Run("DrainedPeer", func(t *testing.T) { drainedPeer(t, newEngine) })
 }
 
 // sizes sends bodies around the sizes at which their form on the wire changes.

@@ -20,9 +20,15 @@ import (
 // and than an election timeout.
 const quick = 100 * time.Millisecond
 
-// withEachRole runs fn with three voters and two observers that have met.
+var eachRole = []string{"follower", "leader", "observer"}
+
 func withEachRole(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, name string)) {
-	for _, role := range []string{"follower", "leader", "observer"} {
+	withRoles(t, eachRole, fn)
+}
+
+// withRoles runs fn once for each role, with three voters and two observers that have met.
+func withRoles(t *testing.T, roles []string, fn func(t *testing.T, c *kithtest.Cluster, name string)) {
+	for _, role := range roles {
 		t.Run(role, func(t *testing.T) {
 			sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 				sim.AddObservers(c, 2)
@@ -175,34 +181,92 @@ func TestLeaveBesideSilentMember(t *testing.T) {
 	})
 }
 
-// The sender has a connection before the stop begins; see Node.Send for other messages.
 func TestLeaveHandlesEveryAcceptedMessage(t *testing.T) {
 	long.Test(t)
-	withEachRole(t, func(t *testing.T, c *kithtest.Cluster, name string) {
-		for after := time.Duration(0); after < quick/2; after += 3 * time.Millisecond {
-			receiver := c.Node(name)
-			sender := sim.OtherNodes(c, receiver)[0]
-			var accepted, handled atomic.Bool
-			sim.Must(t, receiver.Handle("note", func(_ context.Context, m transport.Message) (transport.Message, error) {
-				handled.Store(true)
-				return m, nil
-			}))
-			time.Sleep(2 * quick)
-			_, err := sender.Request(t.Context(), name, transport.SubjectPing, nil)
-			sim.Must(t, err)
+	connect := func(t *testing.T, c *kithtest.Cluster, name string) *kith.Node {
+		sender := sim.OtherNodes(c, c.Node(name))[0]
+		_, err := sender.Request(t.Context(), name, transport.SubjectPing, nil)
+		sim.Must(t, err)
+		return sender
+	}
 
-			var sending sync.WaitGroup
-			sending.Go(func() {
-				time.Sleep(after)
-				accepted.Store(sender.Send(sim.WithTimeout(t, quick), name, "note", nil) == nil)
+	for _, tt := range []struct {
+		connection string
+		roles      []string // of the receiver
+		busy       bool     // late messages keep the receiver draining, so that a connection can open meanwhile
+		sender     func(t *testing.T, c *kithtest.Cluster, name string) *kith.Node
+	}{
+		{"open", eachRole, false, connect},
+		{"broken", eachRole, true, func(t *testing.T, c *kithtest.Cluster, name string) *kith.Node {
+			sender := connect(t, c, name)
+			c.BlockMessagePort(name)
+			c.Await("the end of the connection", func() bool { return sender.Peer(name).Status().State == transport.Down })
+			return sender
+		}},
+		{"never used", []string{"observer"}, true, func(t *testing.T, c *kithtest.Cluster, name string) *kith.Node {
+			others := sim.OtherNodes(c, c.Node(name))
+			observer := others[len(others)-1].Name()
+			c.Leave(observer)
+			sender := c.Restart(observer) // it dials another observer only on demand
+			sim.Must(t, sender.Ready(t.Context()))
+			time.Sleep(2 * quick)
+			return sender
+		}},
+	} {
+		t.Run(tt.connection, func(t *testing.T) {
+			withRoles(t, tt.roles, func(t *testing.T, c *kithtest.Cluster, name string) {
+				step := 3 * time.Millisecond
+				if tt.busy {
+					step = lateWork / 2
+				}
+
+				for i := range time.Duration(17) {
+					accepted, handled := sendDuringLeave(t, c, tt.sender(t, c, name), name, i*step, tt.busy)
+					if accepted != handled || i == 0 && !accepted {
+						t.Errorf("%v after the call of Leave: accepted %v, handled %v", i*step, accepted, handled)
+					}
+					sim.Must(t, c.Restart(name).Ready(t.Context()))
+					time.Sleep(2 * quick)
+					if tt.busy && !accepted {
+						break // later messages are refused too
+					}
+				}
 			})
-			c.Leave(name)
-			if sending.Wait(); accepted.Load() != handled.Load() || after == 0 && !accepted.Load() {
-				t.Errorf("%v after the call of Leave: accepted %v, handled %v", after, accepted.Load(), handled.Load())
-			}
-			sim.Must(t, c.Restart(name).Ready(t.Context()))
+		})
+	}
+}
+
+// lateWork is how long a busy receiver needs for a message.
+const lateWork = 20 * time.Millisecond
+
+// sendDuringLeave stops the node called name. After the given time, it heals the network and sends
+// one message to that node. A busy node also sends itself messages for as long as it accepts them.
+func sendDuringLeave(t *testing.T, c *kithtest.Cluster, sender *kith.Node, name string, after time.Duration, busy bool) (accepted, handled bool) {
+	receiver := c.Node(name)
+	var arrived atomic.Bool
+	sim.Must(t, receiver.Handle("note", func(_ context.Context, m transport.Message) (transport.Message, error) {
+		if m.Peer == name {
+			time.Sleep(lateWork)
+		} else {
+			arrived.Store(true)
+		}
+		return m, nil
+	}))
+
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		for busy && receiver.Send(t.Context(), name, "note", nil) == nil {
+			time.Sleep(lateWork / 4)
 		}
 	})
+	sending.Go(func() {
+		time.Sleep(after)
+		c.Heal()
+		accepted = sender.Send(sim.WithTimeout(t, quick), name, "note", nil) == nil
+	})
+	c.Leave(name)
+	sending.Wait()
+	return accepted, arrived.Load()
 }
 
 func TestAllNodesStopAndStartAtOnce(t *testing.T) {
