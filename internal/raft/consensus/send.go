@@ -110,8 +110,8 @@ func precedesProbe(rejected uint64, p tracker.Progress) bool {
 	return p.State == tracker.StateProbe && rejected != p.Next-1
 }
 
-// allowResend is called when the last append to a member cannot be on its way any more: the member
-// has answered, or has a new connection.
+// allowResend is called when no answer to the last append to a member is to be expected any more:
+// the member has answered, or there is a new connection to it or from it.
 func (l *leader) allowResend(id uint64) {
 	if f := l.follower(id); f != nil {
 		f.unanswered = unanswered{}

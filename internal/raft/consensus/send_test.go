@@ -1,10 +1,15 @@
 package consensus
 
 import (
+	"net"
 	"testing"
+	"testing/synctest"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // Entries that are in flight are not sent again with each answer to a heartbeat.
@@ -35,6 +40,31 @@ func TestUnansweredAppend(t *testing.T) {
 	if n := sent(app(11, 1), 10, 11); n != 1 {
 		t.Error("after an answer it was not sent")
 	}
+}
+
+// A member that starts can get an append before it has a connection for the answer.
+func TestNewConnectionFromMemberAllowsOneResend(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l := newTestLeader(t)
+		near, far := net.Pipe()
+		defer near.Close()
+		hello := link.Hello{Identity: link.Identity{RaftID: 2}, ToID: l.id}
+		go l.member.receive(far, hello)
+		frame := link.AppendFrame(nil, hello.Route(), link.KindRaft, encodeMessage(message(pb.MsgHeartbeatResp, 2, l.term)))
+
+		for i, want := range []bool{true, false} {
+			inLoop(t, l.member, func() { l.leader.follower(2).unanswered = unanswered{index: 1, sent: 1} })
+			if _, err := near.Write(frame); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			inLoop(t, l.member, func() {
+				if allowed := l.leader.follower(2).unanswered.sent == 0; allowed != want {
+					t.Errorf("after message %d, a resend is allowed: %v", i+1, allowed)
+				}
+			})
+		}
+	})
 }
 
 // A member has the entries up to 10, and rejects the appends after 12 to 20.
