@@ -174,11 +174,16 @@ func TestRollingRestartShowsNoFailure(t *testing.T) {
 }
 
 func TestLeaveBesideSilentMember(t *testing.T) {
-	sim.WithVoters(t, 4, func(t *testing.T, c *kithtest.Cluster) {
-		c.CutBoth("charlie", "delta")
-		within(t, 3*time.Second, "Leave", func() { c.Leave("delta") })
-		c.AwaitSeen("delta", membership.StatusLeft)
-	})
+	// A node that cannot reach the leader also waits five seconds for the hand-over.
+	for role, limit := range map[string]time.Duration{"follower": 3 * time.Second, "leader": 8 * time.Second} {
+		t.Run(role, func(t *testing.T) {
+			sim.WithVoters(t, 4, func(t *testing.T, c *kithtest.Cluster) {
+				c.CutBoth(sim.NodeByRole(t, c, role).Name(), "delta")
+				within(t, limit, "Leave", func() { c.Leave("delta") })
+				c.AwaitSeen("delta", membership.StatusLeft)
+			})
+		})
+	}
 }
 
 func TestLeaveHandlesEveryAcceptedMessage(t *testing.T) {
