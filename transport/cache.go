@@ -108,8 +108,8 @@ func (c *replyCache) run(ctx context.Context, key [sha256.Size]byte, e *cachedRe
 	return reply, err
 }
 
-// evictLocked makes room in a full cache: it removes expired replies, and then others until a quarter of the cache is free. It frees that much at
-// once because it reads the whole cache each time.
+// evictLocked makes room in a full cache. It removes the expired replies, and then other replies until
+// a quarter of the cache is free. It frees that much at once because each call scans the whole cache.
 func (c *replyCache) evictLocked(latest [sha256.Size]byte) {
 	if c.bytes <= maxCached {
 		return

@@ -27,7 +27,8 @@ const (
 	// roundInterval is the shortest time between two rounds of a carrier.
 	roundInterval = time.Second
 	// quietHeader accompanies hasCarried. It says for how many milliseconds the node has carried
-	// nothing. A subscription that is younger has missed nothing. Release 0.12.0 does not send it.
+	// nothing. A subscription that began within that time has missed nothing. Release 0.12.0 does not
+	// send this header.
 	quietHeader = "quiet"
 )
 

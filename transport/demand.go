@@ -66,7 +66,8 @@ func (u *useCount) retire(uses int64) bool { return u.begun.CompareAndSwap(uses,
 
 func (u *useCount) isRetired() bool { return u.begun.Load() < 0 }
 
-// want makes the engine dial a listed peer, unless it does that already. It does not wait.
+// want makes the engine dial a listed peer, unless the engine already dials it. It does not wait for
+// the connection.
 func (p *Peer) want() {
 	p.mu.Lock()
 	p.wanted = true
@@ -182,7 +183,8 @@ func (i *idleness) update(p *Peer) {
 	}
 }
 
-// closeIfIdle closes a dialed connection, unless its count of uses has grown beyond uses.
+// closeIfIdle closes a dialed connection, unless a call has used it since useCount.settled returned
+// the argument uses.
 func (c *peerConn) closeIfIdle(uses int64) {
 	// One-way messages may still be on their way over a slow link. Any answer to a request that
 	// follows them proves that they have arrived.

@@ -114,8 +114,8 @@ func (d *directory) begin(subject string) *lookup {
 	return l
 }
 
-// isHub reports whether the other end of c is a hub now. A former hub is not asked, because it loses
-// its offers.
+// isHub reports whether the other end of c is a hub now. A former hub is not asked, because the
+// other nodes stop offering their handlers to it.
 func (d *directory) isHub(c *peerConn) bool {
 	if c == d.m.loopback {
 		return d.m.layout.Load().isHub
@@ -320,7 +320,8 @@ func (d *directory) unanswered() map[*peerConn][]packet {
 
 // sweepLocked counts one sweep, and reports whether the lookup is idle.
 func (l *lookup) sweepLocked() (idle bool) {
-	// A new hub needs a moment until all nodes have offered their handlers.
+	// Keep l.last for one more sweep after a hub has answered. If that hub is new, some nodes may not
+	// have offered their handlers to it yet.
 	if l.last != nil && l.isAnsweredLocked() {
 		if l.lastSweeps++; l.lastSweeps > 1 {
 			l.last = nil

@@ -2,9 +2,10 @@ package transport
 
 import "time"
 
-// This file decides when a subscription gets a LagError because it had no connection to a carrier. A
-// subscription is established once Ready would have returned. A gap before that moment is reported
-// too, unless the program calls Ready, which discards the report.
+// This file decides when a subscription gets a LagError because this node had no connection to a
+// carrier (see carrier.go). A subscription is established from the moment at which Ready would
+// return. A gap before that moment is reported too, unless the program calls Ready, which discards
+// the report.
 
 // maxRounds limits the carriers whose rounds are kept. Forgetting a round only causes a needless
 // LagError.
@@ -22,7 +23,7 @@ const (
 
 // isReadyLocked reports whether subscriptions of a prefix get all further publications or a
 // LagError. That is so if no hub is about to connect, and all connected hubs have confirmed the
-// prefix and reported the rounds that precede it.
+// prefix. In a fleet, the hubs must also have reported the current rounds of the carriers.
 func (t *subscriptions) isReadyLocked(prefix string) bool {
 	layout := t.m.layout.Load()
 	for c := range t.conns {
@@ -81,7 +82,7 @@ func (t *subscriptions) reportEarlyGapLocked(prefix, carrier string, quiet time.
 }
 
 // connClosed reports a gap to the subscriptions that relied on the connection, unless this node has
-// closed it because it was idle.
+// closed the connection as idle.
 func (t *subscriptions) connClosed(c *peerConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -59,9 +59,10 @@ func Priority(n int) HandleOption { return func(o *handleOptions) { o.priority =
 // "timeout" if the handler then returns an error. By default only the caller's context limits it.
 func TimeLimit(d time.Duration) HandleOption { return func(o *handleOptions) { o.timeLimit = d } }
 
-// CacheFor keeps each reply for the time ttl and answers requests with the same body with it. Equal requests that arrive
-// while the handler runs wait for its reply or error. Errors are not kept. The headers of requests are ignored, and at most
-// 16 MiB of replies are kept for each handler. It has no effect on streams.
+// CacheFor keeps each reply for ttl, and returns it to later requests that have the same body. If such
+// a request arrives while the handler runs, it waits for that call's reply or error. Errors are not
+// kept. The headers of requests are ignored, and at most 16 MiB of replies are kept for each handler.
+// CacheFor has no effect on streams.
 func CacheFor(ttl time.Duration) HandleOption { return func(o *handleOptions) { o.cacheFor = ttl } }
 
 // Handle registers the handler of a subject, for requests and for messages from Send. It returns ErrSubject,
@@ -195,7 +196,7 @@ type service struct {
 
 	mu      sync.Mutex
 	refuses refused
-	refusal status // the answer to those calls
+	refusal status // the answer to the refused calls
 	calls   scheduler
 	late    int // how many of the calls are late; see call.late
 }
@@ -303,14 +304,14 @@ func (s *service) unfinished(late bool) int {
 	return s.calls.running + s.calls.waiting - s.late
 }
 
-// refused says which calls a service refuses. Each value includes the previous values. One-way
-// messages come last, because their senders do not learn of a refusal.
+// refused says which calls a service refuses. Each value also refuses the calls of the lower values.
+// One-way messages are refused last, because their senders do not learn of a refusal.
 type refused uint8
 
 const (
 	refuseRequests refused = 1 + iota // streams and requests, new or queued
 	refuseNew                         // also new one-way messages
-	refuseAll                         // also queued ones
+	refuseAll                         // also queued one-way messages
 )
 
 // close refuses calls with the given status.

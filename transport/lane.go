@@ -32,7 +32,7 @@ func (l *lane) push(c *call) {
 	}
 }
 
-// learn tells l.order whether a call that has waited was answered, or whether its caller gave up.
+// learn reports to l.order how a queued call has ended: it was answered, or its caller gave up.
 func (l *lane) learn(c *call) {
 	switch {
 	case !c.left.IsZero():
@@ -76,6 +76,7 @@ func (l *lane) takeForward(now time.Time) *call {
 	return l.takeAt(i, now)
 }
 
+// isPatient reports whether the caller of c is expected to wait until c has run.
 func (l *lane) isPatient(c *call) bool {
 	if c.deadline.IsZero() {
 		return !l.cancels

@@ -141,7 +141,7 @@ func (p *Peer) list(r Route) (dial bool) {
 	return dial
 }
 
-// restLocked sets the state of a peer that the engine does not dial.
+// restLocked records that the engine does not dial the peer. The peer becomes Idle, or Down if it is gone.
 func (p *Peer) restLocked() {
 	state := Idle
 	if p.gone {
@@ -262,8 +262,8 @@ func (s PeerStatus) unreachable(err error) error {
 }
 
 // call runs try on a connection to the peer. After ErrUnreachable it waits for the next connection
-// and tries again, unless failFast is set or the error is final. An error is final once something
-// was sent.
+// and tries again, unless failFast is set or try reports that its error is final. try must report
+// that once it has sent a packet.
 func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try func(*peerConn) (final bool, err error)) error {
 	p := m.findPeer(peer)
 	if p == nil {

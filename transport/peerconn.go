@@ -48,7 +48,7 @@ type peerConn struct {
 	offerRefused chan struct{} // dialed: wakes keepOffering
 	nextWarning  atomic.Int64  // both: uptime; see warn
 
-	delayed   atomic.Int32 // answers that wait for room outside of handlers
+	delayed   atomic.Int32 // goroutines of sendFromReceiver that wait for room
 	closeOnce sync.Once
 	closed    chan struct{}
 	ended     atomic.Bool // set when the channel closed is closed; faster to read than the channel
@@ -70,8 +70,8 @@ func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
 	return conn
 }
 
-// peerBehind returns the handle of a remote, or nil. A remote that claims this node's name is not a
-// peer.
+// peerBehind returns the handle of the peer at the other end of a connection, or nil. It also returns
+// nil if the other end claims this node's name.
 func (m *Messenger) peerBehind(r Remote) *Peer {
 	if r.Name == m.self.Name {
 		return nil
@@ -135,8 +135,8 @@ func (m *Messenger) dialFailed(peer string, err error) {
 	}
 }
 
-// Closed fails everything that depends on the connection. The messenger calls it, too, when
-// it learns of the end before the engine does.
+// Closed fails everything that depends on the connection. The engine calls it. The messenger calls it
+// too, if the messenger learns first that the connection has ended.
 func (c *peerConn) Closed(err error) {
 	c.closeOnce.Do(func() {
 		c.m.mu.Lock()

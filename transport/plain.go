@@ -9,8 +9,8 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
-// A plain request comes from a stock ZeroMQ socket, and is for the cluster rather than for this node;
-// see docs/reference/wire.md. It gets exactly one packet: a kindReply whose subject is the status.
+// A plain request comes from a stock ZeroMQ socket, and any node of the cluster may handle it; see
+// docs/reference/wire.md. Its answer is exactly one packet: a kindReply whose subject is the status.
 //
 // If Call would choose this node, the handler gets the request directly, like a binary request. All
 // other requests go to the router, a service that makes the call for the client.
@@ -24,8 +24,8 @@ const (
 	maxRouted, maxRoutedEach = 16 << 10, 1 << 10
 
 	// subjectRouted marks a request that a node makes for a client; routedHeader has the real
-	// subject. A node of release 0.12.0 would mistake the routing node for the sender. It has no
-	// handler for this subject, so it refuses the request instead.
+	// subject. Without this mark, a node on 0.12.0 would mistake the routing node for the sender. Such
+	// a node has no handler for subjectRouted, so it refuses the request.
 	subjectRouted = "kith.routed"
 	routedHeader  = "subject"
 
@@ -83,8 +83,9 @@ func (m *Messenger) prefersOwn(subject string) bool {
 	return len(all) > 0 && !found.early && withLowestPriority(all)[0].load == ownLoad
 }
 
-// takePlain handles the answer to a plain request. It sends an error itself, or lets the router ask
-// another node. It returns true if the caller must send p, which is then a reply in its plain form.
+// takePlain handles the answer to a plain request. If p is a reply, takePlain converts it to the plain
+// form and returns true, and the caller must send it. If p is an error, takePlain sends the error, or
+// lets the router ask another node. It does nothing if the request has been answered already.
 func (c *call) takePlain(p *packet) bool {
 	if c.answered.Swap(true) {
 		return false

@@ -7,9 +7,9 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
-// expiry answers the plain requests of a connection at their deadlines, whatever their handlers do.
-// It has one timer, for the earliest deadline, because a timer for each request would cost an eighth
-// of the node's time.
+// expiry answers the plain requests of a connection at their deadlines, even if their handlers still
+// run. It has one timer, for the earliest deadline, because a timer for each request makes requests
+// an eighth slower.
 type expiry struct {
 	mu    sync.Mutex
 	timer *time.Timer // nil before the first request

@@ -58,7 +58,7 @@ func (m *Messenger) Publish(ctx context.Context, topic string, body []byte, opts
 	return reached, nil
 }
 
-// subscribers are the connections along which others subscribe to this node's publications.
+// subscribers are the connections on which peers and clients subscribe to this node's publications.
 type subscribers struct {
 	mu       sync.RWMutex
 	index    prefixIndex[*peerConn]

@@ -96,7 +96,8 @@ func (t *subscriptions) refusersLocked(prefix string) (names []string) {
 	return names
 }
 
-// madeRoomLocked schedules a retry of the prefixes that a peer has not confirmed so far.
+// madeRoomLocked is called after this node has withdrawn a prefix, which makes room at the peer. It
+// schedules a retry of the prefixes that the peer has not confirmed so far.
 func (t *subscriptions) madeRoomLocked(c *peerConn) {
 	a := &c.announced
 	if len(a.unconfirmed) == 0 {

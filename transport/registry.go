@@ -224,7 +224,7 @@ func (r *registry) report(c *peerConn, p *partner) {
 	}
 }
 
-// takeUnsent returns the next reports. If there are none, report must end.
+// takeUnsent returns the next reports. If there are none, the goroutine that runs report must end.
 func (r *registry) takeUnsent(p *partner) map[*watch]priorityChanges {
 	r.mu.Lock()
 	defer r.mu.Unlock()

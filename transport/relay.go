@@ -17,8 +17,8 @@ const (
 	publisherHeader = "from"
 	// maxHold is how long a publication waits for a connection to a hub.
 	maxHold = 10 * time.Second
-	// maxTransit is how long before the end of a connection a publication may have been sent and
-	// still be lost.
+	// maxTransit is the longest time that a publication is assumed to need to reach its hub. When a
+	// connection ends, the publications that were sent within this time may be lost.
 	maxTransit = time.Minute
 	// heldOverhead is about the memory that a waiting publication needs in addition to its bytes.
 	heldOverhead = 64
@@ -146,9 +146,9 @@ func (r *relay) chooseHubLocked() bool {
 	return r.hub != nil
 }
 
-// leaveHubLocked gives up the hub, and notes a gap if publications may be lost or reordered. That is
-// so if any were sent within maxTransit. For a stand-in, it is so if any were ever sent, because the
-// stand-in may not have reached the subscribers that do not regard it as a hub.
+// leaveHubLocked gives up the hub, and notes a gap if publications may be lost or reordered. For a
+// regular hub, only the publications of the last maxTransit count. For a stand-in, all publications
+// count, because it may not have reached the subscribers that do not regard it as a hub.
 func (r *relay) leaveHubLocked() {
 	if !r.lastSent.IsZero() && (r.standIn || time.Since(r.lastSent) < maxTransit) {
 		r.broken = true
@@ -216,7 +216,7 @@ func (r *relay) connClosed(c *peerConn) {
 	}
 }
 
-// flush sends the held packets, as soon as a hub has room for it.
+// flush sends the held packets as soon as a hub has room for them.
 func (r *relay) flush() {
 	var wait retryDelay
 	for !r.catchUp() {
@@ -228,7 +228,7 @@ func (r *relay) flush() {
 	}
 }
 
-// catchUp sends as much as it can. It reports whether flush may end.
+// catchUp sends as many held packets as the hub's connection accepts. It reports whether flush may end.
 func (r *relay) catchUp() (done bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

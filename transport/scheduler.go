@@ -17,16 +17,16 @@ type scheduler struct {
 	turns fifo[*lane] // the lanes in which calls wait
 }
 
-// laneShare limits a lane to that multiple of the free capacity; see hasRoom.
+// laneShare limits each lane: it may use up to laneShare times the free capacity. See hasRoom.
 const laneShare = 3
 
 // hasRoom reports whether a lane may take one more unit of a capacity: the handler's concurrency or
 // its queue. The argument own is the number of units that the lane uses, and free is the number of
 // unused units. The last unit is reserved for a lane that uses none.
 //
-// So one busy lane gets about three quarters of the capacity. Each further busy lane leaves less
-// free, but always some. This is the dynamic threshold with which switches share buffers among
-// ports.
+// So one busy lane gets about three quarters of the capacity. With more busy lanes, the free capacity
+// shrinks, but some always remains. Network switches share buffers among their ports by the same rule,
+// which is known as dynamic thresholds.
 func (s *scheduler) hasRoom(own, free int) bool {
 	return free > 0 && (own == 0 || len(s.lanes) == 1 || own < laneShare*(free-1))
 }
@@ -69,8 +69,8 @@ func (s *scheduler) finish(c *call) {
 	}
 }
 
-// take removes and returns the next call of a lane. Programs rely on the order of a handler that
-// runs one call at a time.
+// take removes and returns the next call of a lane. A handler that runs one call at a time may skip
+// calls, but never reorders them, because programs rely on that order.
 func (s *scheduler) take(l *lane) *call {
 	switch now := time.Now(); {
 	case s.inOrder:

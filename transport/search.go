@@ -32,7 +32,7 @@ type search struct {
 	asked   []string
 }
 
-// findings describe what a source knows about a subject at one moment.
+// findings describe what a source of candidates knows about a subject at one moment.
 type findings struct {
 	early    bool // the source cannot answer yet
 	awaited  bool // the report of a connected node is on its way
@@ -40,7 +40,7 @@ type findings struct {
 	joining  bool // a node that reports handlers is about to connect
 }
 
-// searchState is the input of the rule for giving up.
+// searchState holds the facts from which step decides what a search does next.
 type searchState struct {
 	findings
 	hasCandidates bool

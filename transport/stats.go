@@ -61,9 +61,9 @@ type Latency struct {
 	below [12]uint64 // see Below
 }
 
-// Below yields bounds from 16 µs to 69 s, each four times the last one, and how many durations were
-// below each. Use it for histograms of this node's own statistics. The statistics from other nodes
-// do not have these counts.
+// Below yields pairs of a bound and the number of durations below that bound. The bounds run from
+// 16 µs to 69 s, and grow by a factor of four. Use Below for histograms of this node's own statistics.
+// The statistics from other nodes do not have these counts.
 func (l Latency) Below() iter.Seq2[time.Duration, uint64] {
 	return func(yield func(time.Duration, uint64) bool) {
 		for i, n := range l.below {

@@ -212,8 +212,9 @@ func (s *Stream) Close() error {
 	return nil
 }
 
-// CloseWithError ends both directions at once. The other side gets a *RemoteError with the text of err, and its code
-// if it has one from Coded: from Write at once, from Read after what has arrived.
+// CloseWithError ends both directions at once. The other side gets a *RemoteError with the text of err,
+// and with the code that err has from Coded, if any. There, Write returns that error at once, and Read
+// returns it after the data that has arrived.
 func (s *Stream) CloseWithError(err error) error {
 	p := packet{kind: kindReset, id: s.id, value: uint32(statusHandler)}
 	p.subject, p.body = encodeError(err)
@@ -335,7 +336,7 @@ func (s *Stream) fail(err error) bool {
 	return first
 }
 
-// forgetLocked removes the stream from the connection when no packet can matter any more.
+// forgetLocked removes the stream from the connection once both directions have ended.
 func (s *Stream) forgetLocked() {
 	if s.endSent && (s.ended || s.readClosed) {
 		s.unregisterLocked()

@@ -9,9 +9,9 @@ import (
 	"github.com/kith-go/kith/internal/net/httpstream"
 )
 
-// Package forward opens many streams, and most are idle. So they do not count towards
-// Limits.Streams, and begin with a small window. The window grows up to Limits.StreamWindow while
-// the reader is fast, from a budget that all of them share.
+// Package forward opens many streams, and most are idle. So these streams do not count towards
+// Limits.Streams, and begin with a small window. While a stream's reader is fast, its window grows up
+// to Limits.StreamWindow. All these windows together grow by at most httpGrowth.
 const (
 	firstHTTPWindow = 32 << 10
 	httpGrowth      = 64 * mebi

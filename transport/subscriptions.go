@@ -16,8 +16,8 @@ type subscriptions struct {
 	changed chan struct{}          // closed and replaced when Ready may succeed or fail now
 }
 
-// announcements are the prefixes that this node has sent to one peer. They follow the present state
-// of the subscriptions, not their history. Guarded by subscriptions.mu.
+// announcements are the prefixes that this node has sent to one peer. If a prefix changes several
+// times before it is sent, the peer gets only its latest state. Guarded by subscriptions.mu.
 type announcements struct {
 	dirty       map[string]struct{} // prefixes that may have to be announced or withdrawn
 	queue       fifo[string]        // the dirty prefixes, in the order of their changes
@@ -143,7 +143,7 @@ func (t *subscriptions) nextAnnouncement(c *peerConn) (packet, bool) {
 func (t *subscriptions) connOpened(c *peerConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || c.isClosed() { // connClosed is called after that
+	if t.closed || c.isClosed() { // connClosed runs only after c is marked as closed
 		return
 	}
 

@@ -5,8 +5,9 @@ import "sync"
 // workerPool runs handlers on goroutines that it reuses, since a new goroutine has to grow its stack for every short
 // call. Measured gain: about 50 % more requests per second with 64 callers and more.
 //
-// While calls wait, one worker at a time is woken; when it takes a call and others are left, it wakes the next
-// worker. So no call waits for a handler to return, and a burst of short calls does not wake a goroutine for each.
+// While calls wait, one worker at a time is woken. If that worker takes a call and more calls wait, it
+// wakes the next worker. So no call waits for a handler to return, and a burst of short calls does not wake a
+// goroutine for each.
 type workerPool struct {
 	goroutines *sync.WaitGroup
 
