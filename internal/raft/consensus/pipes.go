@@ -64,6 +64,7 @@ func (m *member) connect(to *peer) *pipes {
 		m.ifLeading(func(l *leader) { l.allowResend(id) })
 		if id == m.lead {
 			m.proposals.Retry(m.tick)
+			m.proposals.RetryRegistration()
 			m.announced = announced{}
 		}
 	}, func(error) { m.node.ReportUnreachable(id) })
