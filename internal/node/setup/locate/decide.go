@@ -137,7 +137,7 @@ func Decide(f Facts) (Decision, error) {
 	joined := cmp.Or(f.Joined, f.resumed())
 	if joined == nil {
 		d.Ask, d.Former = AskMember, former
-		return d, cmp.Or(d.Key.Err, f.checkKey(d, former))
+		return d, f.checkKey(d, former)
 	}
 
 	named := f.isNamed()
@@ -156,9 +156,6 @@ func (f Facts) settle(d *Decision, named bool) error {
 	} else if err := f.chooseEntry(d); err != nil {
 		return d.WithFault(err)
 	}
-	if d.Key.Err != nil {
-		return d.WithFault(d.Key.Err)
-	}
 
 	d.Owner = f.owner(*d, d.Start)
 	d.Owner.Name, d.Owner.Address, d.Owner.Named = d.Self.Name, d.Self.ControlEndpoint(), named
@@ -167,7 +164,7 @@ func (f Facts) settle(d *Decision, named bool) error {
 	}
 
 	if f.chooseDir(d); d.DirErr != nil || d.Source == Standalone {
-		return nil
+		return d.WithFault(d.Key.Err)
 	}
 	return d.WithFault(f.checkKey(*d, f.runIn(cmp.Or(f.Dir, d.Dir.Path))))
 }

@@ -225,6 +225,7 @@ func TestErrorWithoutList(t *testing.T) {
 func TestRefusalsNameTheSetting(t *testing.T) {
 	for name, tt := range map[string]struct{ before, start, want, remedy string }{
 		"a stray key":          {"server /a 1:6000;start url=/a;key /home/u/.kith/key k2", "url=/a", "KITH_KEY_FILE=", "keyfile=/etc/kith/key"},
+		"an unreadable key":    {"server /a 1:6000;start url=/a;hide /home/u/.kith/key", "url=/a", "KITH_KEY_FILE=", "keyfile=/etc/kith/key"},
 		"the key is not found": {"file /etc/kith/peers.json 1:6000;start;file /srv/own.json 1:6000", "path=/srv/own.json dir=/var/lib/kith/kith/alpha insecure", "KITH_KEY_FILE=", "keyfile=/etc/kith/key"},
 		"a stray file":         {"file /etc/kith/peers.json shop/1:6000;start;file /srv/peers.json web/1:6100", "insecure", "PEERS_PATH=", "path=/etc/kith/peers.json"},
 		"another label":        {"file /etc/kith/peers.json shop/1:6000;start;file /etc/kith/peers.json eu/1:6000", "", "Config.Dir", "dir=/var/lib/kith/shop/alpha"},

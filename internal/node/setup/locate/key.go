@@ -92,17 +92,18 @@ func (f Facts) keyAt(path, reason string) Key {
 }
 
 // checkKey returns an error if the search would silently give the node another key than it had in run.
-// Its peers would then refuse it, or it would run without protection.
+// Its peers would then refuse it, or it would run without protection. Otherwise checkKey returns
+// d.Key.Err. That error comes second, because its advice is wrong for another service's key.
 func (f Facts) checkKey(d Decision, run Run) error {
 	path, former := f.WorkDir.abs(d.Key.Path), run.Record.KeyFile
 	if f.GivenKey != nil || path == former {
-		return nil
+		return d.Key.Err
 	}
 
 	recorded, exists := f.Keys[former]
 	if exists && (d.Key.Key.IsZero() || d.Key.Key != recorded.Key) {
 		now := "no key"
-		if !d.Key.Key.IsZero() {
+		if d.Key.IsKey {
 			now = "another key, " + path
 		}
 		return fmt.Errorf("kith: the node in %s has used the key %s, and now finds %s: to keep its key, set KITH_KEY_FILE=%s; otherwise remove that file",
@@ -110,11 +111,11 @@ func (f Facts) checkKey(d Decision, run Run) error {
 	}
 
 	wasKeyless := run.isMember() && run.Name != "" && run.Key == "" && (f.Insecure || isLoopback(run.Node))
-	if wasKeyless && !d.Key.Key.IsZero() && path != keyBeside(f.WorkDir.abs(d.File.Path)) {
+	if wasKeyless && d.Key.IsKey && path != keyBeside(f.WorkDir.abs(d.File.Path)) {
 		return fmt.Errorf("kith: the node in %s has run without a key, and now finds %s: to use that key, set KITH_KEY_FILE=%s on all nodes; "+
 			"otherwise move it away", run.Dir, path, phrase.Word(path))
 	}
-	return nil
+	return d.Key.Err
 }
 
 // isOtherKey reports whether the node has configured keys, and none of them has this fingerprint.

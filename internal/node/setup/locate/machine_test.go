@@ -76,6 +76,8 @@ func (m *machine) do(step string) string {
 		m.write(abs(w[1]), parseList(w[2]))
 	case "key":
 		m.keys[abs(w[1])] = Key{Choice: Choice{Path: abs(w[1])}, Key: m.names[w[2]], IsKey: true}
+	case "hide": // another user's key
+		m.keys[abs(w[1])] = Key{Choice: Choice{Path: abs(w[1])}, Err: fs.ErrPermission, IsKey: true}
 	case "rm":
 		delete(m.files, abs(w[1]))
 	case "mv":
