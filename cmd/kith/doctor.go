@@ -3,8 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"net/netip"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -111,6 +114,9 @@ func (a *app) examineFiles(c kithtype.Checkup, peersPath, keyFile string) []kith
 	}
 
 	files := doctor.Files{Local: a.localFiles(path), Named: path, NamedKey: keyFile, Users: ownersOf(c.Status.Dir)}
+	if _, err := os.Stat(path); peersPath == "" && errors.Is(err, fs.ErrNotExist) {
+		files.Named = "" // a member restarts without its file, and reports the loss itself
+	}
 	for _, l := range c.Locations {
 		if peersPath == "" && l.What == kithtype.LocationKey && filepath.IsAbs(l.Path) {
 			files.Local.Key.Path = l.Path

@@ -60,6 +60,19 @@ func TestDoctor(t *testing.T) {
 	}
 }
 
+// A node with a list server has no copy until that answers, and restarts with the list of its last run.
+func TestDoctorLeavesMissingFileToNode(t *testing.T) {
+	dir := t.TempDir()
+	writePeers(t, dir, "alpha") // for the key
+	missing := filepath.Join(dir, "copy.json")
+	api := serveNode(t, examinedNode{newFakeNode(), kith.Checkup{
+		Status: kith.Status{Name: "alpha", PeersPath: missing}, Consensus: &kith.ConsensusStatus{State: "leader", Leader: "alpha"},
+	}})
+
+	cli(t, "doctor", "--api", api).want(t, exitOK, "key can be used")
+	cli(t, "doctor", "--api", api, "--peers", missing).want(t, exitUnhealthy, "no node can start with it")
+}
+
 // TestDoctorWithoutAgent: the files and the ports are examined without an agent, too.
 func TestDoctorWithoutAgent(t *testing.T) {
 	dir := t.TempDir()

@@ -43,7 +43,9 @@ type Files struct {
 // ExamineFiles examines the named files of a running node, which may not start again with them.
 func ExamineFiles(files Files) []kithtype.Finding {
 	var m health.Machine
-	_, m.PeersFile = readPeersFile(files.Named)
+	if files.Named != "" {
+		_, m.PeersFile = readPeersFile(files.Named)
+	}
 	_, m.KeyFile = readKeyFile(files, false)
 	return health.Diagnose(health.Facts{Machine: &m}).List()
 }
