@@ -62,6 +62,7 @@ type Node struct {
 	LongestSessionTTL           time.Duration
 	Observer                    bool
 	NoBootstrap                 bool
+	MayFormAlone                bool // as the only entry of its list
 	NamesCluster                bool // the name of the cluster is not from the peers list
 	MakesBackups                bool
 }

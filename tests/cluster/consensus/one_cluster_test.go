@@ -285,6 +285,22 @@ func TestOlderLoneClusterStays(t *testing.T) {
 	})
 }
 
+// The only entry of a list forms no cluster without Standalone, so it needs no warning.
+func TestListOfOneWarnsOnlyWithStandalone(t *testing.T) {
+	standalone := true
+	configure := func(_ string, cfg *kith.Config) { cfg.Standalone = standalone }
+	sim.GrownCluster(t, 1, configure, func(t *testing.T, c *kithtest.Cluster) {
+		for _, standalone = range []bool{true, false} {
+			c.Leave("alpha")
+			sim.StartReady(t, c, "alpha")
+			warnings := strings.Join(c.Node("alpha").Checkup(t.Context()).Warnings, "\n")
+			if strings.Contains(warnings, "second cluster") != standalone {
+				t.Errorf("Standalone is %v, and the warnings are %q", standalone, warnings)
+			}
+		}
+	})
+}
+
 func TestNoBootstrap(t *testing.T) {
 	long.Test(t)
 	exists := false
