@@ -29,8 +29,9 @@
 // UTF-8 or UTF-16. They are searched in the current directory, ~/.config/openstack and /etc/openstack, unless
 // OS_CLIENT_CONFIG_FILE or OS_CLIENT_SECURE_FILE names them. In an entry of these files:
 //
-//   - Variables such as OS_PASSWORD supply the credentials that the entry omits. They do not replace its user or project.
-//     They replace its password or secret, unless they also name another URL, user or application credential.
+//   - Variables such as OS_PASSWORD fill in the credentials that the entry omits. The entry's user and project always win.
+//   - A password or secret in the environment overrides the entry's, unless the environment also names another URL, user
+//     or application credential.
 //   - OS_REGION_NAME, OS_INTERFACE, OS_CACERT, OS_CERT and OS_KEY override the entry.
 //   - The older names tenant_name, tenant_id and endpoint_type work, and so do hyphens for underscores.
 //   - API versions and *_endpoint_override are ignored.

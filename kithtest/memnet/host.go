@@ -143,8 +143,8 @@ func (h *Host) pathLocked(to netip.Addr) *path {
 // connections reset: peers read ECONNRESET, and dials are refused. The program's own calls return net.ErrClosed, and so
 // do its dials until it is started again, that is, until Listen, ListenPacket or Start is called. Kill ends a pause.
 //
-// A real kernel sends a FIN instead of the reset if the program has read all that had arrived. The
-// peer's error then also matches io.EOF with errors.Is. The error of a reset never does.
+// If the program has read all that had arrived, a real kernel sends a FIN instead of a reset. In that
+// case, the peer's error matches both ECONNRESET and io.EOF. Other resets do not match io.EOF.
 //
 // What remains of the old program must be stopped before the new one starts; the host cannot distinguish them.
 func (h *Host) Kill() {

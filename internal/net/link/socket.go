@@ -11,11 +11,11 @@ import (
 	"unsafe"
 )
 
-// socket is a TCP connection that reads and writes with raw system calls. They never block, because
-// the descriptor is non-blocking, but for other system calls the Go runtime wakes its monitor
-// thread, which then polls every 20 µs. Measured gain: 12 to 15 % more writes per second, up to a
-// quarter more lock operations, and up to a third more linearizable reads. The race detector does
-// not understand raw system calls, so race builds use ordinary connections.
+// socket is a TCP connection that reads and writes with raw system calls. An ordinary system call
+// wakes the Go runtime's monitor thread, which then polls every 20 µs; a raw call does not. Raw calls
+// are safe here, because the descriptor is non-blocking. Measured gain: 12 to 15 % more writes per
+// second, up to a quarter more lock operations, and up to a third more linearizable reads. The race
+// detector does not understand raw system calls, so race builds use ordinary connections.
 type socket struct {
 	*net.TCPConn
 	raw syscall.RawConn

@@ -24,8 +24,8 @@ const (
 	announcePause = time.Second
 	// maxAnnouncements bounds the peers that are dialled at once.
 	maxAnnouncements = 64
-	// learnerAnnouncements limits the peers that could form a cluster (see firstPeers). It equals
-	// the maximum number of voters in a bootstrap.
+	// learnerAnnouncements is how many peers firstPeers returns at most. It equals the maximum
+	// number of voters in a bootstrap.
 	learnerAnnouncements = 5
 
 	// voterSilence is how long a member must be silent before a voter dials it. silenceTick is the
@@ -35,8 +35,8 @@ const (
 	silenceTick  = 200 * time.Millisecond
 	// learnerSurveyTicks is the time between two surveys of a learner without a leader.
 	learnerSurveyTicks = int(10 * time.Second / silenceTick)
-	// observerSilence is the same for observers, which get a ping each second, and for learners. It is
-	// longer, because there can be hundreds of them.
+	// observerSilence replaces voterSilence on observers and learners. It is longer, because there
+	// can be hundreds of them. Observers get a ping each second.
 	observerSilence = 1400 * time.Millisecond
 	// memberFoundPause is how long an observer stops dialling a member that has answered. Otherwise
 	// many observers would keep the remaining members busy with handshakes.

@@ -69,8 +69,8 @@ func join[T any](all, more []T) []T {
 	return append(all, more...)
 }
 
-// isOwn reports whether an answer is for this node. Incarnations are not unique, so a registration
-// is identified by its member.
+// isOwn reports whether an answer is for this node. It matches a registration by the member's ID,
+// because two members can have the same incarnation number.
 func (c *core) isOwn(a state.Answer) bool {
 	if a.Registration != nil {
 		return a.Registration.GetMember() == c.id

@@ -10,18 +10,18 @@ const (
 	// sweepPause is the time budgeted for each sweep. It leaves most of the Raft loop's time to
 	// other work.
 	sweepPause = 3 * time.Millisecond
-	// sweepShare replaces sweepPause for sweeps that follow commands, because the callers of these
-	// commands also wait until the sweeps are applied. A sweep takes about 1 ms, so sweeps add a
-	// tenth to the time of the fsync.
+	// sweepShare limits the sweeps that share an fsync with commands: one sweep for each 10 ms that
+	// an fsync usually takes. The commands' callers also wait for these sweeps. A sweep takes about
+	// 1 ms, so the callers wait about a tenth longer.
 	sweepShare = 10 * time.Millisecond
 	// slowSweepTime is how long the leader adds no sweeps after a condition on a prefix.
 	slowSweepTime = time.Hour
 )
 
-// noteHistoryRead is called when a condition on a prefix was applied. Such a condition fails if the
-// history no longer reaches its revision. Sweeps overwrite a history of the default size within 50
-// ms. A program that needs longer between its read and its commit would then fail until all expired
-// keys are deleted.
+// noteHistoryRead stops the leader from adding sweeps for slowSweepTime. It is called after a
+// transaction has checked that a prefix is unchanged since some revision. That check fails once the
+// revision has left the history, and sweeps can overwrite a history of the default size in 50 ms. So
+// a program that takes longer from its read to its commit would fail until all expired keys are gone.
 func (m *member) noteHistoryRead() { m.slowSweepEnd = m.now + slowSweepTime }
 
 // sweepRoom returns how many sweeps may be added to the entries in flight.

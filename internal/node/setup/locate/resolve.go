@@ -6,9 +6,9 @@ import (
 	"github.com/kith-go/kith/internal/base/disk"
 )
 
-// Resolve is [Decide] for a node that starts. It probes the locks of those state directories on which
-// the decision depends, and of no others. It refuses a start that would pass over a restore. It
-// blocks for the disk.
+// Resolve is [Decide] for a node that starts. It checks whether a state directory is locked only if
+// the decision depends on that. It fails if the node would ignore a backup that was restored for it.
+// It blocks on disk I/O.
 func Resolve(f Facts, files disk.FS) (Decision, error) {
 	f.isLocked = func(dir string) bool {
 		lock, err := files.Lock(filepath.Join(dir, "lock"))
