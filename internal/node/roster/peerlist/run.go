@@ -83,7 +83,7 @@ func (r *Reconciler) follow(ctx context.Context) (done bool) {
 func (r *Reconciler) saveLists(agreed *peers.Peers) bool {
 	r.mu.Lock()
 	before, next := r.base, Base{Read: r.own, Agreed: agreed}
-	if r.foreign != nil && before.Read != nil {
+	if (r.foreign != nil || r.listless && r.away) && before.Read != nil {
 		next.Read = before.Read
 	}
 	r.mu.Unlock()

@@ -25,7 +25,9 @@ func (r *Reconciler) WriteBack(path string) {
 // Adopt makes the agreed list the own list of a node that has none, and creates the peers file. It
 // blocks on the disk.
 func (r *Reconciler) Adopt(list *peers.Peers) error {
-	r.save(Base{Read: list, Agreed: r.LastAgreed()}) // LastAgreed has the addresses of the known members
+	if !r.listless || !r.IsAway() { // placeholders must not replace the stored addresses
+		r.save(Base{Read: list, Agreed: r.LastAgreed()}) // LastAgreed has the addresses of the known members
+	}
 	if r.file != "" {
 		if err := list.Dump(r.file); err != nil {
 			return fmt.Errorf("kith: %w", err)

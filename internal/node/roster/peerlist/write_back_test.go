@@ -58,6 +58,31 @@ func wantFile(t *testing.T, r *Reconciler, want string) {
 	}
 }
 
+// leaderless is a cluster in which the node knows no leader.
+type leaderless struct{ *fakeCluster }
+
+func (leaderless) Leader() string { return "" }
+
+// A later start with WritePeers would write stored placeholders to the peers file.
+func TestAwayNodeKeepsStoredAddresses(t *testing.T) {
+	dir, list := t.TempDir(), listOf("a b c")
+	must(t, Base{Read: list, Agreed: list}.Save(disk.System{}, dir))
+
+	accept := func(*peers.Peers) error { return nil }
+	r, err := NewReconciler(leaderless{&fakeCluster{list: list, revision: 1}}, disk.System{}, dir, slog.New(slog.DiscardHandler), accept, accept)
+	must(t, err)
+	r.Describe(list.Peers[0], Source{})
+	r.StartWithoutList([]string{"new:7000"}, true)
+	must(t, r.Adopt(HideOthers(list, "a")))
+	r.follow(t.Context())
+
+	base, err := LoadBase(disk.System{}, dir)
+	must(t, err)
+	if !Same(base.Read, list) {
+		t.Errorf("the stored list differs: %v", list.Diff(base.Read))
+	}
+}
+
 func TestWriteBack(t *testing.T) {
 	const entries = `[{"pid": 2, "name": "b", "ip_address": "10.0.0.2", "port": 6000, "rack": 7},
 		{"pid": 1, "name": "a", "ip_address": "10.0.0.1", "port": 6000}]`
