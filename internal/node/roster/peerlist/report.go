@@ -62,7 +62,8 @@ func (r *Reconciler) report(revision uint64) Report {
 		return Report{}
 	}
 
-	report := Report{None: r.listless, Behind: r.file != "" && r.followed < revision, New: r.base.Agreed == nil}
+	report := Report{None: r.listless, Behind: r.file != "" && r.followed < revision}
+	report.New = r.agreed == nil && r.base.Agreed == nil // only members learn the cluster's list
 	report.List, _ = r.usable()
 	if p, _ := report.List.Get(r.self.Name); !r.placed && p != nil && p.Port == r.self.Port && p.Control() == r.self.Control() {
 		report.Claim = p

@@ -1,0 +1,26 @@
+package peerlist
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/kith-go/kith/peers"
+)
+
+// A founder can be removed before it has seen a list that contains it. It must not return as a new node.
+func TestRemovedMemberIsNotNew(t *testing.T) {
+	cluster, accept := new(fakeCluster), func(*peers.Peers) error { return nil }
+	r, err := NewReconciler(cluster, nil, "", slog.New(slog.DiscardHandler), accept, accept)
+	must(t, err)
+	r.Describe(listOf("a").Peers[0], Source{})
+	must(t, r.Edit(listOf("a b c")))
+	if report := r.Answer(Question{Revision: 1}); !report.New {
+		t.Errorf("before its admission, the node reports %+v", report)
+	}
+
+	cluster.set(listOf("b c"))
+	r.follow(t.Context())
+	if report := r.Answer(Question{Revision: 1}); report.New {
+		t.Errorf("after its removal, the node reports %+v", report)
+	}
+}
