@@ -32,11 +32,18 @@ func (k Keeper) maintainAddress(ctx context.Context) {
 	wg.Go(func() { e.WarnIfUnresolved(ctx) })
 
 	if e.IsMovable() {
-		mover.SettleAddress(ctx, e.OwnAddresses(), e.IsEdited, func(ip netip.Addr) {
+		// No member can confirm the entry of a node that has lost its address. followCalls repairs that.
+		settling, stop := context.WithCancel(ctx)
+		wg.Go(func() {
+			defer stop()
+			e.AwaitLoss(settling)
+		})
+		mover.SettleAddress(settling, e.OwnAddresses(), e.IsEdited, func(ip netip.Addr) {
 			to := e.Advertised()
 			to.Control = netip.AddrPortFrom(ip, to.Control.Port())
 			k.advertise(ctx, to, k.Gossip.Readvertise)
 		})
+		stop()
 	}
 
 	visits := make(chan struct{}, 1)

@@ -106,6 +106,16 @@ func (e *Endpoint) Moved(to Address) {
 	t.current = to
 }
 
+// AwaitLoss blocks until the machine has lost the advertised IP address, or until ctx ends.
+func (e *Endpoint) AwaitLoss(ctx context.Context) {
+	for wakeup.Sleep(ctx, machinePause) {
+		ip, present := e.Advertised().Control.Addr(), e.presentAddresses()
+		if slices.Contains(e.OwnAddresses(), ip) && len(present) > 0 && !slices.Contains(present, ip) {
+			return
+		}
+	}
+}
+
 // Step is the result of [Endpoint.Next].
 type Step struct {
 	// Address is the one to advertise.
