@@ -2,14 +2,17 @@ package messaging
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/node/raftnode"
 	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/transport"
 )
 
 // Router keeps a Messenger up to date with the addresses of the other nodes. It is safe for
@@ -55,6 +58,21 @@ func (r *Router) GossipChanged(view membership.View) {
 	} else {
 		wakeup.Signal(r.observersMet)
 	}
+}
+
+// CatchUp reports whether a call to peer that has failed with err should be made again. That is the
+// case if the messenger did not know an observer that gossip already shows, because Run delays its
+// updates. CatchUp then updates the routes. It does not block.
+func (r *Router) CatchUp(peer string, err error) bool {
+	if !errors.Is(err, transport.ErrNoPeer) || outcome.Of(err) != outcome.NotDone {
+		return false
+	}
+	if m, _ := r.gossip.Member(peer); !m.Observer || m.Status != membership.StatusAlive {
+		return false
+	}
+
+	r.Update()
+	return true
 }
 
 // Run updates the routes when the observers in the replicated state change, or gossip reports new
