@@ -90,7 +90,7 @@ func (c *cluster) Config(name string) Config {
 	if slices.Contains(c.Observers, name) {
 		return Config{Name: name, PeersPath: path, Observer: true, LogLevel: c.LogLevel}
 	}
-	return Config{Name: name, PeersPath: path, Dir: c.NodeDir(name), LogLevel: c.LogLevel}
+	return Config{Name: name, PeersPath: path, Dir: c.NodeDir(name), LogLevel: c.LogLevel, Standalone: len(c.Names) == 1}
 }
 
 // Others returns the names of all nodes but one.
