@@ -24,8 +24,10 @@ func (r runner) buildBaseline(ctx context.Context, s suite) error {
 	defer os.RemoveAll(tree)
 
 	bench, archive := filepath.Join(tree, "bench"), filepath.Join(tree, "source.tar")
-	if err := os.CopyFS(bench, os.DirFS(filepath.Join(r.root, "bench"))); err != nil {
-		return err
+	for _, dir := range []string{"bench", "internal/base"} { // the baseline has its helpers elsewhere
+		if err := os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(r.root, dir))); err != nil {
+			return err
+		}
 	}
 	for _, args := range [][]string{
 		{"git", "-C", r.root, "archive", "--output", archive, baselineCommit, ":!bench"},
