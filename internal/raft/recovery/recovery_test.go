@@ -170,7 +170,7 @@ func TestRestore(t *testing.T) {
 		})
 		base, err := peerlist.LoadBase(disk.System{}, path)
 		must(t, err)
-		if want := raftnode.PeersOf(d.State.Cluster()); len(want.Peers) != 2 || !peerlist.Same(base.Read, want) {
+		if want := new(raftnode.ListDecoder).Decode(d.State.Cluster()); len(want.Peers) != 2 || !peerlist.Same(base.Read, want) {
 			t.Errorf("the peers list is %+v, want %+v", base.Read, want)
 		}
 		must(t, r.Close())
@@ -194,7 +194,7 @@ func TestRecoverRecordsPeers(t *testing.T) {
 
 	base, err := peerlist.LoadBase(disk.System{}, dir)
 	must(t, err)
-	if _, err := base.Read.Get("zulu"); err != nil || !peerlist.Same(base.Restored, raftnode.PeersOf(d.State.Cluster())) {
+	if _, err := base.Read.Get("zulu"); err != nil || !peerlist.Same(base.Restored, new(raftnode.ListDecoder).Decode(d.State.Cluster())) {
 		t.Errorf("the node has read %+v, and the restored list is %+v", base.Read, base.Restored)
 	}
 }
