@@ -70,12 +70,19 @@ func (p *Peers) byName() map[string]*Peer {
 func changedFields(a, b *Peer) []string {
 	var fields []string
 	for _, key := range peerKeys {
-		bothEmpty := key == "aws_instance" && len(a.AWSInstance)+len(b.AWSInstance) == 0
-		if !bothEmpty && !reflect.DeepEqual(a.field(key), b.field(key)) {
+		if !sameField(a, b, key) {
 			fields = append(fields, key)
 		}
 	}
 	return append(fields, changedMembers(a.members(), b.members())...)
+}
+
+// sameField reports whether two peers have the same value for one of peerKeys.
+func sameField(a, b *Peer, key string) bool {
+	if key == "aws_instance" {
+		return maps.Equal(a.AWSInstance, b.AWSInstance)
+	}
+	return reflect.ValueOf(a.field(key)).Elem().Equal(reflect.ValueOf(b.field(key)).Elem())
 }
 
 func changedMembers(a, b []member) []string {

@@ -58,6 +58,17 @@ func TestDiff(t *testing.T) {
 	}
 }
 
+func TestDiffSeesEachField(t *testing.T) {
+	other := &Peer{PID: 2, Name: "b", Description: "b", Hostname: "b", IPAddr: "10.0.0.2", Domain: "b", Port: 2,
+		AWSInstance: map[string]string{"id": "b"}, ControlPort: 2}
+	if got := changedFields(new(Peer), other); !slices.Equal(got, peerKeys) {
+		t.Errorf("the changed fields are %q, want %q", got, peerKeys)
+	}
+	if got := changedFields(new(Peer), &Peer{AWSInstance: map[string]string{}}); len(got) > 0 {
+		t.Errorf("an empty map differs from none in %q", got)
+	}
+}
+
 func TestDiffJSON(t *testing.T) {
 	old, next := some(3), some(4)
 	next.Peers = next.Peers[1:]
