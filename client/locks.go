@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +65,7 @@ type heldSlot struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
-	leaveOnce sync.Once
+	leaveOnce wakeup.Once
 	leaveErr  error
 }
 
@@ -354,15 +353,15 @@ func (h *heldSlot) byToken() url.Values { return url.Values{"token": {format(h.t
 // Release ends Context and then releases the lock. It blocks until the change is committed or ctx
 // ends. If the outcome is unknown then, it continues in the background while the session lasts. If
 // the lock was not held any more, the error is ErrLost or the cause of the session's end. A second
-// Release returns the first result.
+// Release waits for the first one until its own ctx ends, and returns that result.
 func (h Held) Release(ctx context.Context) error { return h.leave(ctx, "release") }
 
 // Leave leaves the group. It blocks and fails like [Held.Release].
 func (m Member) Leave(ctx context.Context) error { return m.leave(ctx, "leave") }
 
 func (h *heldSlot) leave(ctx context.Context, op string) error {
-	h.leaveOnce.Do(func() {
-		r := request{op: op, name: h.queue, path: h.path, query: h.byToken()}
+	r := request{op: op, name: h.queue, path: h.path, query: h.byToken()}
+	done := h.leaveOnce.Do(ctx, func() {
 		h.cancel(ErrReleased)
 		cause := context.Cause(h.ctx)
 		if errors.Is(cause, ErrClosed) { // the end of the session has released it
@@ -396,6 +395,9 @@ func (h *heldSlot) leave(ctx context.Context, op string) error {
 			h.leaveErr = outcome.AtLeast(h.leaveErr, outcome.Unknown)
 		}
 	})
+	if !done {
+		return r.fail(context.Cause(ctx), outcome.Unknown)
+	}
 	return h.leaveErr
 }
 

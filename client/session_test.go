@@ -7,11 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // grantAll is an agent that opens sessions of an hour, grants every slot, and reports no changes.
@@ -73,4 +75,50 @@ func ownShard(t *testing.T, s *Session) context.Context {
 	t.Cleanup(w.running.Wait)
 	w.handle(ShardEvent{Kind: ShardOwn, Token: 2})
 	return <-owned
+}
+
+func TestSecondEndKeepsItsDeadline(t *testing.T) {
+	for _, call := range []string{"Release", "Close"} {
+		t.Run(call, func(t *testing.T) {
+			arrived, answer := make(chan struct{}), make(chan struct{})
+			first := sync.OnceFunc(func() { close(arrived) })
+			agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodDelete {
+					first()
+					<-answer
+				}
+				grantAll(w, r)
+			}))
+			defer agent.Close()
+
+			c, err := New(agent.URL, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, err := c.Session(t.Context(), SessionOptions{TTL: time.Hour})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.Close(t.Context())
+			held, err := s.Lock(t.Context(), "duty", LockOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			end := map[string]func(context.Context) error{"Release": held.Release, "Close": s.Close}[call]
+			result := make(chan error)
+			go func() { result <- end(t.Context()) }()
+			<-arrived
+
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			if err := end(ended); !errors.Is(err, context.Canceled) || outcome.Of(err) != outcome.Unknown {
+				t.Errorf("during the first call, the second one returns %v", err)
+			}
+			close(answer)
+			if err := errors.Join(<-result, end(ended)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 }

@@ -1,5 +1,5 @@
-// Package wakeup has building blocks of loops: a sleep that the end of a context interrupts, and a
-// signal that wakes a loop.
+// Package wakeup has ways to wait that the end of a context interrupts, and a signal that wakes a
+// loop.
 package wakeup
 
 import (
