@@ -36,7 +36,7 @@ func (k Keeper) maintainAddress(ctx context.Context) {
 		settling, stop := context.WithCancel(ctx)
 		wg.Go(func() {
 			defer stop()
-			e.AwaitLoss(settling)
+			e.AwaitLoss(settling, k.Link.Source)
 		})
 		mover.SettleAddress(settling, e.OwnAddresses(), e.IsEdited, func(ip netip.Addr) {
 			to := e.Advertised()

@@ -173,3 +173,27 @@ func TestNextAfterLoss(t *testing.T) {
 		}
 	})
 }
+
+// An address that is gone for a moment must not end the work that puts it into the list.
+func TestAwaitLossNeedsAnotherAddress(t *testing.T) {
+	withNetwork(t, func(t *testing.T, network *memnet.Network) {
+		cfg, list := machine(network, 1), listAt(1, 2)
+		present := &renumbered{cfg.Network, addr(1)}
+		cfg.Self, cfg.Origin, cfg.Network = list.Peers[0], endpoint.Received, present
+		e, err := endpoint.Find(t.Context(), cfg, list, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.Listening(t.Context(), netip.AddrPortFrom(addr(1), 8000), 7000)
+
+		present.addr = addr(9)
+		for source, want := range map[netip.Addr]bool{addr(1): false, addr(9): true} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			e.AwaitLoss(ctx, func() netip.Addr { return source })
+			if lost := ctx.Err() == nil; lost != want {
+				t.Errorf("with connections from %v, lost is %v", source, lost)
+			}
+			cancel()
+		}
+	})
+}

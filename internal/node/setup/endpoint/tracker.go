@@ -106,11 +106,12 @@ func (e *Endpoint) Moved(to Address) {
 	t.current = to
 }
 
-// AwaitLoss blocks until the machine has lost the advertised IP address, or until ctx ends.
-func (e *Endpoint) AwaitLoss(ctx context.Context) {
+// AwaitLoss blocks until the machine has lost the advertised IP address and reaches other nodes from another
+// one, or until ctx ends. source is [link.Link.Source].
+func (e *Endpoint) AwaitLoss(ctx context.Context, source func() netip.Addr) {
 	for wakeup.Sleep(ctx, machinePause) {
 		ip, present := e.Advertised().Control.Addr(), e.presentAddresses()
-		if slices.Contains(e.OwnAddresses(), ip) && len(present) > 0 && !slices.Contains(present, ip) {
+		if slices.Contains(e.OwnAddresses(), ip) && !slices.Contains(present, ip) && slices.Contains(present, source()) {
 			return
 		}
 	}
