@@ -218,6 +218,10 @@ func (p *Peer) connected(ctx context.Context, failFast bool) (*peerConn, error) 
 		return c, nil
 	}
 
+	if p.Status().State == Unknown {
+		p.m.refresh(p.name)
+	}
+
 	p.addWaiters(1)
 	defer p.addWaiters(-1)
 	for {
@@ -266,6 +270,10 @@ func (s PeerStatus) unreachable(err error) error {
 // that once it has sent a packet.
 func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try func(*peerConn) (final bool, err error)) error {
 	p := m.findPeer(peer)
+	if p == nil {
+		m.refresh(peer)
+		p = m.findPeer(peer)
+	}
 	if p == nil {
 		if m.isShut() {
 			return ErrClosed

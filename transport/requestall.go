@@ -29,6 +29,7 @@ func (m *Messenger) RequestAll(ctx context.Context, subject string, body []byte,
 	return func(yield func(Message, error) bool) {
 		names := o.to
 		if names == nil {
+			m.refresh("")
 			names = []string{m.self.Name}
 			for _, p := range m.Peers() {
 				names = append(names, p.name)

@@ -2,17 +2,14 @@ package messaging
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/node/raftnode"
 	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/membership"
-	"github.com/kith-go/kith/transport"
 )
 
 // Router keeps a Messenger up to date with the addresses of the other nodes. It is safe for
@@ -60,19 +57,13 @@ func (r *Router) GossipChanged(view membership.View) {
 	}
 }
 
-// CatchUp reports whether a call to peer that has failed with err should be made again. That is the
-// case if the messenger did not know an observer that gossip already shows, because Run delays its
-// updates. CatchUp then updates the routes. It does not block.
-func (r *Router) CatchUp(peer string, err error) bool {
-	if !errors.Is(err, transport.ErrNoPeer) || outcome.Of(err) != outcome.NotDone {
-		return false
+// Refresh implements transport.Config.Refresh. Run delays its updates, so gossip can show an observer
+// that the messenger does not know yet.
+func (r *Router) Refresh(peer string) {
+	isObserver := func(m membership.Member) bool { return m.Observer && m.Status == membership.StatusAlive }
+	if m, _ := r.gossip.Member(peer); isObserver(m) || peer == "" && slices.ContainsFunc(r.gossip.Members(), isObserver) {
+		r.Update()
 	}
-	if m, _ := r.gossip.Member(peer); !m.Observer || m.Status != membership.StatusAlive {
-		return false
-	}
-
-	r.Update()
-	return true
 }
 
 // Run updates the routes when the observers in the replicated state change, or gossip reports new
