@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -32,7 +31,7 @@ func (r runner) buildBaseline(ctx context.Context, s suite) error {
 	for _, args := range [][]string{
 		{"git", "-C", r.root, "archive", "--output", archive, baselineCommit, ":!bench"},
 		{"tar", "-C", tree, "-xf", archive},
-		{"go", "-C", bench, "build", "-tags=baseline", "-buildvcs=false", "-o", r.path(s.name + "-baseline"), "./" + cmp.Or(s.dir, s.name)},
+		{"go", "-C", bench, "build", "-tags=baseline", "-buildvcs=false", "-o", r.path(s.name + "-baseline"), s.source()},
 	} {
 		if err := r.command(ctx, args[0], args[1:]...).Run(); err != nil {
 			return fmt.Errorf("build with %s: %s: %w", baselineName, args[0], err)

@@ -22,6 +22,7 @@ type row struct {
 var rivalNames = map[string]string{
 	"alone":      "kith alone",
 	"baseline":   baselineName,
+	"binary":     "binary head",
 	"bare":       "the bare handler",
 	"capacity":   "kith at its capacity",
 	"celery":     "Celery",
@@ -49,6 +50,7 @@ var rivalNames = map[string]string{
 	"without":    "without kith",
 	"zookeeper":  "ZooKeeper",
 
+	"bare-binary":    "head, no envelope",
 	"own-puts":       "kith's puts",
 	"redis":          "Redis, durable",
 	"redis-defaults": "Redis, defaults",
@@ -125,6 +127,14 @@ var tables = []table{
 	{"messages", "msg", []string{"libzmq", "nats", "grpc"}, []row{
 		{label: "requests", figure: "requests", callers: []int{1, 64}},
 		{label: "encrypted requests", figure: "encrypted requests", callers: []int{64}},
+	}},
+	{"subscribers", "sockets", []string{"binary", "libzmq"}, []row{
+		{label: "publications to eight sockets", figure: subPublications},
+		{label: "the same, encrypted", figure: "encrypted " + subPublications},
+	}},
+	{"dealers", "sockets", []string{"binary", "bare-binary"}, []row{
+		{label: "requests", figure: dealerRequests, callers: []int{1, 64}},
+		{label: "encrypted requests", figure: "encrypted " + dealerRequests, callers: []int{1, 64}},
 	}},
 	{"fleet", "fleet", []string{"etcd"}, []row{
 		{label: "a change reaches all, p99", figure: "a change reaches all observers, p99"},
@@ -210,6 +220,9 @@ const (
 	stopFollower = "stop of an idle follower"
 	stopObserver = "stop of an idle observer"
 	killedMember = "killed server dropped from the members"
+
+	dealerRequests  = "DEALER requests"
+	subPublications = "SUB publications 1 to 8"
 
 	overHTTP       = " over HTTP"
 	overloadedLock = "lock p99 beside bulk writes"
@@ -318,6 +331,8 @@ var targets = []target{
 	{"zookeeper", "handovers of one lock", []int{2, 16}, []float64{3, 3}},
 	{"nats", "requests", smallCallers, []float64{1.3, 3, 3}},
 	{"grpc", "requests", smallCallers, []float64{0.8, 2.5, 4}},
+	{"binary", dealerRequests, []int{1, 64}, []float64{0.9, 0.9}},
+	{"binary", subPublications, nil, []float64{0.9}},
 	{"etcd", "owner killed", nil, []float64{20}},
 	{"ring", "owner killed", nil, []float64{20}},
 	{"request", "calls by key", []int{1, 64}, []float64{0.8, 0.8}},

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"debug/buildinfo"
 	"errors"
@@ -45,13 +44,13 @@ func (r runner) build(ctx context.Context, s suite) error {
 	if s.test {
 		args = []string{"test", "-c", "-vet=off"}
 	}
-	args = append(args, "-buildvcs=false", "-o", r.path(s.name), "./"+cmp.Or(s.dir, s.name))
+	args = append(args, "-buildvcs=false", "-o", r.path(s.name), s.source())
 	if err := r.command(ctx, "go", args...).Run(); err != nil {
 		return fmt.Errorf("build: %w", err)
 	}
 
 	if s.needsCgo {
-		cmd := r.command(ctx, "go", "build", "-buildvcs=false", "-o", r.path(s.name+"-cgo"), "./"+s.name)
+		cmd := r.command(ctx, "go", "build", "-buildvcs=false", "-o", r.path(s.name+"-cgo"), s.source())
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("build with cgo: %w", err)

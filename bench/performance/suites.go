@@ -1,6 +1,9 @@
 package main
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // suite is a benchmark in a directory of this module.
 type suite struct {
@@ -20,6 +23,9 @@ type suite struct {
 	// limit ends a default run that hangs. It is about twice the usual duration.
 	limit time.Duration
 }
+
+// source returns the suite's package, as an argument of the go command.
+func (s suite) source() string { return "./" + cmp.Or(s.dir, s.name) }
 
 // longLimit is the time limit of each suite with -long and -smoke.
 const longLimit = time.Hour
@@ -126,6 +132,16 @@ var suites = []suite{
 		short:     "-time 250ms -rounds 5 -kills 3",
 		long:      "-time 1s -rounds 15 -kills 20",
 		smoke:     "-time 200ms -rounds 1 -kills 1",
+		limit:     7 * time.Minute,
+	},
+	{
+		name:      "sockets",
+		dir:       "msg",
+		needsCgo:  true,
+		selection: []string{"-systems", "kith,binary,bare-binary,libzmq", "-only", `DEALER|SUB`},
+		short:     "-time 500ms -rounds 9",
+		long:      "-time 2s -rounds 15",
+		smoke:     "-time 200ms -rounds 1",
 		limit:     7 * time.Minute,
 	},
 	{
