@@ -11,10 +11,10 @@ import (
 
 // messagePack gives the same bytes as Redis's library cmsgpack, with three deliberate differences:
 // the keys of objects are sorted, an empty object stays an object, and 64-bit integers stay exact.
-var messagePack = codec.MsgpackHandle{
-	BasicHandle:         codec.BasicHandle{EncodeOptions: codec.EncodeOptions{Canonical: true}},
-	WriteExt:            true, // str 8
-	PositiveIntUnsigned: true,
+func messagePack() *codec.MsgpackHandle {
+	h := &codec.MsgpackHandle{WriteExt: true, PositiveIntUnsigned: true} // WriteExt allows str 8
+	h.Canonical = true
+	return h
 }
 
 // packReply returns a reply in MessagePack. data must be valid JSON.
@@ -26,7 +26,7 @@ func packReply(status string, data []byte) []byte {
 
 	const mapOfTwo = 0x82 // written here, because the status must come first
 	packed := bytes.NewBuffer([]byte{mapOfTwo})
-	encoder := codec.NewEncoder(packed, &messagePack)
+	encoder := codec.NewEncoder(packed, messagePack())
 	for _, part := range []any{"status", status, "data", narrow(value)} {
 		encoder.MustEncode(part) // the encoder supports all JSON types
 	}
