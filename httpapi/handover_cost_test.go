@@ -47,7 +47,7 @@ type handovers struct {
 // background, such as renewals.
 func (h handovers) cost(t *testing.T, waiters int) uint64 {
 	_, node, handler := oneNode(t)
-	addr, stop := serving(t, handler)
+	addr, stop := startServer(t, handler)
 	defer stop()
 
 	clients := make([]*wire, waiters)

@@ -14,7 +14,7 @@ func TestProxyKeepHost(t *testing.T) {
 		Proxies:       []Proxy{newProxy(t, "/app", backend.URL)},
 		ProxyKeepHost: true,
 	})
-	addr, _ := serving(t, h)
+	addr, _ := startServer(t, h)
 	url := "http://" + addr
 
 	r := send(t, url, "POST", "/app/form", "", "Origin", url)

@@ -136,7 +136,7 @@ func TestProxy(t *testing.T) {
 	h := New(newFake(t), Options{Proxies: []Proxy{
 		newProxy(t, "/api7", backend.URL), newProxy(t, "/base", backend.URL+"/b/"), newProxy(t, "/gone", gone.URL), newProxy(t, "/db", "group:db"),
 	}})
-	addr, stop := serving(t, h)
+	addr, stop := startServer(t, h)
 	url := "http://" + addr
 	for target, want := range map[string]string{
 		"/api7":                  "POST / host=" + host,
@@ -316,7 +316,7 @@ func TestProxyFollowsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { node.Close() })
-	addr, _ := serving(t, New(node, Options{Proxies: []Proxy{newProxy(t, "/db", "group:db")}}))
+	addr, _ := startServer(t, New(node, Options{Proxies: []Proxy{newProxy(t, "/db", "group:db")}}))
 	get := func() response { return send(t, "http://"+addr, "GET", "/db/x", "") }
 	wait.Until(t, "the group is known to be empty", func() bool { return strings.Contains(get().body, "no members") })
 

@@ -51,7 +51,7 @@ func revokeAndWait(t *testing.T, node *kith.Node, name string, held client.Held)
 func TestHeldSlotsLeaveRoomForWatches(t *testing.T) {
 	_, node, h := oneNode(t)
 	h.streams, h.slotStreams = newPlaces(node, 1), newPlaces(node, 2)
-	addr, _ := serving(t, h)
+	addr, _ := startServer(t, h)
 	c, s := quietSession(t, addr)
 
 	var held []client.Held

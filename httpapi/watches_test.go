@@ -102,7 +102,7 @@ func TestLongPollOutlivesTimeouts(t *testing.T) {
 	f := newFake(t)
 	h := New(f, Options{})
 	h.timeout = 300 * time.Millisecond
-	addr, stop := serving(t, h)
+	addr, stop := startServer(t, h)
 	answer := make(chan response, 1)
 	poll := func() { answer <- send(t, "http://"+addr, "GET", "/watches/k?rev=0", "") }
 	waits := f.replica.waiting(1)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -159,5 +160,51 @@ func testForwardedSocket(t *testing.T, entry string, endless bool) {
 		if c.log.Contains("leaving before") {
 			t.Errorf("the stop warns:\n%s", c.log)
 		}
+	})
+}
+
+// unhashable is a connection that cannot be the key of a map.
+type unhashable struct {
+	net.Conn
+	_ func()
+}
+
+type unhashableListener struct{ net.Listener }
+
+func (l unhashableListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return unhashable{Conn: conn}, err
+}
+
+// Browsers and pools open connections that they may never use.
+func TestUnusedConnectionDelaysNoStop(t *testing.T) {
+	virtual(t, 1, func(t *testing.T, c *cluster) {
+		var states atomic.Int32
+		s := server(func(http.ResponseWriter, *http.Request) {})
+		s.ConnState = func(net.Conn, http.ConnState) { states.Add(1) }
+		r := c.serve(s)
+		c.dial("alpha")
+		time.Sleep(100 * time.Millisecond)
+
+		if took := r.stopCleanly(t); took > time.Second || states.Load() == 0 {
+			t.Errorf("the stop took %v, and ConnState had %d calls", took, states.Load())
+		}
+	})
+}
+
+func TestListenerWithUnhashableConnections(t *testing.T) {
+	virtual(t, 1, func(t *testing.T, c *cluster) {
+		cfg := c.listening("alpha")
+		listen := cfg.Listen
+		cfg.Listen = func(network, addr string) (net.Listener, error) {
+			ln, err := listen(network, addr)
+			return unhashableListener{ln}, err
+		}
+		r := c.start("alpha", cfg, with(func(r *replica.Replica) { r.Serve(server(func(http.ResponseWriter, *http.Request) {})) }))
+
+		if reply := c.dial("alpha").ask(""); reply.StatusCode != http.StatusOK {
+			t.Errorf("the reply is %s", reply.Status)
+		}
+		r.stopCleanly(t)
 	})
 }

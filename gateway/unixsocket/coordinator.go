@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/serving"
 	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/transport"
 )
@@ -112,6 +113,7 @@ func (g *gateway) serveHTTP() (stop func(context.Context)) {
 			}
 		}),
 	}
+	serving.DropUnused(server)
 	g.running.Go(func() {
 		if err := server.Serve(g.HTTP); !errors.Is(err, http.ErrServerClosed) {
 			g.Logger.Error("the HTTP entry has failed", "error", err)

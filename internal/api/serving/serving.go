@@ -1,6 +1,6 @@
 // Package serving lets a handler learn that its server shuts down, if package replica runs that
 // server. http.Server.RegisterOnShutdown cannot do that for a first request: by the time that its
-// handler registers, Shutdown may have been called already.
+// handler registers, Shutdown may have been called already. It also helps servers to stop in order.
 package serving
 
 import "context"
