@@ -387,7 +387,7 @@ var ceilings = []ceiling{
 	{sessionsGrowth, figure{value: 11}},
 	{lateFailures, figure{value: 1}},
 	{killedMember, figure{value: 50, unit: "ms"}},
-	{stopFollower, figure{value: 100, unit: "ms"}},
+	{stopFollower, figure{value: 200, unit: "ms"}}, // 100 ms for the HTTP API, and 100 for Leave
 	{stopObserver, figure{value: 100, unit: "ms"}},
 	{"owner killed to first request", figure{value: 200, unit: "ms"}},
 	{memoryFactor, figure{value: 2.5}},
