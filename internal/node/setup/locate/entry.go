@@ -1,6 +1,7 @@
 package locate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -65,6 +66,23 @@ func (id Identity) namesake(list *peers.Peers) *peers.Peer {
 // IsListed reports whether exactly one entry of the list matches this node.
 func (id Identity) IsListed(list *peers.Peers) bool {
 	return id.entry(list) != nil || id.namesake(list) != nil
+}
+
+// hasMoved reports whether the machine fits the list now, but no longer the list before.
+func (id Identity) hasMoved(before, now *peers.Peers) bool {
+	if !id.IsListed(before) {
+		return id.IsListed(now)
+	}
+
+	// An entry that matches by name can have any address.
+	address := func(list *peers.Peers) (ip netip.Addr) {
+		if p := cmp.Or(id.entry(list), id.namesake(list)); p != nil && !p.IsLoopback() {
+			ip, _ = netip.ParseAddr(p.IPAddr)
+		}
+		return ip.Unmap()
+	}
+	from := address(before)
+	return from.IsValid() && !slices.Contains(id.Addresses, from) && slices.Contains(id.Addresses, address(now))
 }
 
 // MayBeListed reports whether one or more entries of the list match this node.

@@ -246,7 +246,7 @@ func (f Facts) Copies() (paths []string) {
 }
 
 // StandIns returns the files from which the node reads its list until the server answers. These are its
-// copies, unless only the file that the search has found is usable.
+// copies, unless it has none, or only the file that the search has found has its new address.
 func (f Facts) StandIns() []string {
 	found := f.found().Path
 	list, own := f.Files[found].List, f.listBeforeAnswer()
@@ -254,7 +254,7 @@ func (f Facts) StandIns() []string {
 		return f.Copies()
 	}
 
-	if moved := own != nil && !f.IsListed(own) && f.IsListed(list) && label(own) == label(list); own == nil || moved {
+	if own == nil || label(own) == label(list) && f.hasMoved(own, list) {
 		return []string{found}
 	}
 	return f.Copies()
