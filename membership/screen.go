@@ -13,9 +13,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// memberlist 0.6.0 trusts some lengths in its input: it panics on an empty compressed message and on
-// a short list of versions, and allocates whatever a compressed or a user message asks for. kith
-// sends no such messages, so this file keeps them away from memberlist.
+// memberlist allocates what a message asks for: up to 40 MiB for a compressed one, and 20 MiB for a
+// user message. kith sends no such messages, so this file keeps them away from memberlist.
 //
 // With a key, memberlist decodes only what a holder of the key has sent, and nothing is screened.
 

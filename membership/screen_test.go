@@ -36,7 +36,6 @@ func compressedMessage(t *testing.T, message []byte) []byte {
 	return wireMessage(t, compressedMessageType, struct{ Buf []byte }{packed.Bytes()})
 }
 
-// Without the screen, each of these ends the process with memberlist 0.6.0.
 func TestMalformedStreams(t *testing.T) {
 	const userMessageType = 8
 

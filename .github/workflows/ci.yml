@@ -27,7 +27,7 @@ jobs:
     timeout-minutes: 60
     # The tests install Debian's packages, and make network namespaces as root.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
@@ -54,7 +54,7 @@ jobs:
         suites: [faults, shards, requests stops forward late, containment operator expect]
     runs-on: ubuntu-latest
     timeout-minutes: 90
-    container: golang:1.26-bookworm # tests/repeat patches this release of Go
+    container: golang:1.27-bookworm # tests/repeat patches this release of Go
     steps:
       - uses: actions/checkout@v5
       - run: git config --system --add safe.directory '*'

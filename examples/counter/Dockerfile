@@ -1,7 +1,7 @@
 # From the root of the repository:
 #
 #   docker build -f examples/counter/Dockerfile -t registry.example.com/counter:1 .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 # The kith command is for the operator. It runs no server here.

@@ -3,6 +3,7 @@ package install
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -108,7 +109,7 @@ func TestGoCommand(t *testing.T) {
 
 	t.Run("beside hashicorp/raft", func(t *testing.T) {
 		modules := []string{module}
-		if complete { // their pins must not raise go-metrics either
+		if complete {
 			modules = append(modules, module+"/provider", module+"/openstack",
 				module+"/contrib/otel", module+"/contrib/certmagic", module+"/contrib/grpc", module+"/contrib/scs")
 		}
@@ -128,14 +129,15 @@ import (
 func main() {}
 `
 
-// buildBesideHashiCorp adds kith to a program that uses hashicorp/raft. It needs no replace line,
-// and inherits no tools.
+// buildBesideHashiCorp adds kith to a program that uses hashicorp/raft. It needs only the remedy
+// of docs/install.md, and inherits no tools.
 func buildBesideHashiCorp(t *testing.T, env []string, modules ...string) {
 	user := newShell(t, t.TempDir(), env...)
 	must(t, os.WriteFile(filepath.Join(user.dir, "main.go"), []byte(besideHashiCorp), 0o644))
 
 	user.run("go", "mod", "init", "example.com/hello")
 	user.run("go", "get", "github.com/hashicorp/raft@v1.7.3", "github.com/hashicorp/raft-boltdb/v2@v2.3.1")
+	user.run(strings.Fields(regexp.MustCompile(`go mod edit -replace .*`).FindString(readFile(t, checkout(t), "docs/install.md")))...)
 	for _, m := range modules {
 		user.run("go", "get", m)
 	}

@@ -10,7 +10,7 @@ import (
 // withFakeSteps returns a repository in which each step of CI passes, unless it is $FAIL.
 func withFakeSteps(t *testing.T) repository {
 	r := newRepository(t)
-	r.write("go.mod", "go 1.26.0")
+	r.write("go.mod", "go 1.27.0")
 	r.fake("go", "")
 	r.fake("renice", "")
 	r.fake("make", `

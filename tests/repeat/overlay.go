@@ -13,7 +13,7 @@ import (
 )
 
 // goRelease is the release of Go whose standard library the patches were written for.
-const goRelease = "go1.26"
+const goRelease = "go1.27"
 
 // additions has one new file for each package in extended.
 //
@@ -50,14 +50,16 @@ var patches = []patch{
 	// It is the source of random numbers.
 	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.seededRand"},
 	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.seededRand"},
-	{"hash/maphash/maphash_runtime.go", "runtime_rand runtime.rand", "runtime_rand runtime.seededRand"},
+	{"hash/maphash/maphash.go", "runtime_rand runtime.rand", "runtime_rand runtime.seededRand"},
 	{"os/tempfile.go", "runtime_rand runtime.rand", "runtime_rand runtime.seededRand"},
 	{"crypto/internal/sysrand/rand.go", "func Read(b []byte) {", "$0 seededRead(b); return"},
 
 	// It orders maps. They draw no number, because the compiler decides which maps ask for one.
 	{"runtime/rand.go", "func maps_rand() uint64 {", "$0 return seededMix(^seeded.state)"},
-	{"runtime/alg.go", "bootstrapRand()", "seededRand()"},
+	{"internal/runtime/maps/runtime_alg.go", "bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)"},
 	{"internal/runtime/maps/*.go", "typ.Hasher(", "seededHash(typ, "},
+	{"internal/runtime/maps/runtime_fast*.go", "if memHashAESImplemented && UseAeshash {",
+		"if k := key; true { hash = seededHash(typ, abi.NoEscape(unsafe.Pointer(&k)), 0) } else $0"},
 	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 8192"},
 	{"internal/sync/hashtriemap.go", "ht.seed = uintptr(runtime_rand())", "ht.seed = 0"},
 
