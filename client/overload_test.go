@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtype"
 )
 
@@ -37,7 +36,7 @@ func TestRetryAfter(t *testing.T) {
 		{"overloaded", "unknown", time.Minute, 1},
 		{"full", "not done", time.Minute, 1},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var times []time.Time
 			api, _ := New("127.0.0.1", "", WithTransport(inProcess(func(w *httptest.ResponseRecorder, _ *http.Request) {
 				if times = append(times, time.Now()); len(times) < 6 {
@@ -66,7 +65,7 @@ func TestRetryAfter(t *testing.T) {
 }
 
 func TestRefusalOfHandlerIsNotRetried(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		api, _ := New("127.0.0.1", "", WithTransport(inProcess(func(w *httptest.ResponseRecorder, _ *http.Request) {
 			w.Header().Set("Retry-After", "1")
 			w.WriteHeader(http.StatusTooManyRequests)
@@ -83,7 +82,7 @@ func TestRefusalOfHandlerIsNotRetried(t *testing.T) {
 }
 
 func TestWritesWaitInClient(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var sent, refused atomic.Int64
 		api, _ := New("127.0.0.1", "", WithTransport(inProcess(func(_ *httptest.ResponseRecorder, r *http.Request) {
 			if r.Method != http.MethodGet {

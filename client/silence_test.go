@@ -8,11 +8,11 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/base/wakeup"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -52,7 +52,7 @@ func TestRenewalUsesAllTimeAndAgents(t *testing.T) {
 		"no agent answers":      {delays: []time.Duration{silent, refuses}, lost: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var requests atomic.Int32
 				c := fakeAgents(func(w http.ResponseWriter, r *http.Request) {
 					switch n, delay := requests.Add(1), test.delays[r.URL.Host[0]-'a']; {
@@ -88,7 +88,7 @@ func TestRenewalUsesAllTimeAndAgents(t *testing.T) {
 func TestWaitChangeWithLostReply(t *testing.T) {
 	for _, addresses := range []string{"a", "a,b"} {
 		for _, at := range []kv.Revision{0, 1} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				c := fakeAgents(func(w http.ResponseWriter, r *http.Request) {
 					if r.URL.Path == "/watches/k" {

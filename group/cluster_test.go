@@ -3,11 +3,11 @@ package group_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 )
@@ -41,7 +41,7 @@ func (w *testCluster) close() {
 // withCluster runs a test in virtual time.
 func withCluster(t *testing.T, nodes int, f func(t *testing.T, w *testCluster)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, nodes)
 		defer w.close()
 		f(t, w)

@@ -17,7 +17,6 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // memberModel is the expected state of a group.
@@ -192,7 +191,7 @@ func (f *watcher) check(v group.View, first bool) {
 }
 
 func TestMembersModel(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		rapid.Check(struct{ testing.TB }{t}, func(rt *rapid.T) { // hides Deadline, which has no meaning in a bubble
 			m := &memberModel{testCluster: newTestCluster(t, 3), rt: rt}
 			defer m.close()
@@ -351,7 +350,7 @@ func (s *leadSimulation) randomRun() *run {
 }
 
 func TestLeadWithRandomFaults(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		rapid.Check(struct{ testing.TB }{t}, func(rt *rapid.T) { // hides Deadline, which has no meaning in a bubble
 			leaders := rapid.IntRange(1, 3).Draw(rt, "leaders")
 			seed := rapid.Uint64().Draw(rt, "seed")

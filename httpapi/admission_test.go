@@ -6,13 +6,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/fair"
-	virtual "github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -55,7 +55,7 @@ func TestFullQueues(t *testing.T) {
 }
 
 func TestListingsPauseOnlyForWrites(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const turn = 10 * time.Millisecond
 		p := &listingPacer{Gate: admit.NewGate(1, new(usage.Queue))}
 		p.Resume(t.Context(), 1)

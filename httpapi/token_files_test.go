@@ -8,15 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	virtual "github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestTokenFilesInPlace writes the token file in place, and checks which token is valid afterwards.
 func TestTokenFilesInPlace(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		o := Config{TokenFile: filepath.Join(dir, "token"), ReadTokenFile: filepath.Join(dir, "read")}
 		save := func(path, text string) {
@@ -67,7 +67,7 @@ func statusWithToken(api http.Handler, method, token string) int {
 
 // The file can be missing for a moment between the start of the agent and that of its API.
 func TestTokenFileMissingAtFirst(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o := Config{TokenFile: filepath.Join(t.TempDir(), "token")}
 		opts := Options{Token: "first-token", Logger: slog.New(slog.DiscardHandler)}
 		api := New(newFake(t), opts)

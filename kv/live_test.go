@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -24,7 +23,7 @@ func validServer(s server) error {
 }
 
 func TestFollow(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, n := newStore(t)
 		ctx := t.Context()
 
@@ -94,7 +93,7 @@ func TestFollowFailsAtTheStart(t *testing.T) {
 }
 
 func TestFollowStartsWithDefault(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, _ := newStore(t)
 		ctx := t.Context()
 		must(s.Set(ctx, "n", []byte("typo")))
@@ -123,7 +122,7 @@ func TestFollowStartsWithDefault(t *testing.T) {
 
 // TestFollowAfterResync: a value that is slow to apply still ends at the key's last state.
 func TestFollowAfterResync(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, _ := newStore(t)
 		ctx := t.Context()
 		view, proceed := kv.Typed[int](s, "", nil), make(chan struct{})

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -46,7 +46,7 @@ func (n *slowNode) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.
 }
 
 func withSlowStore(t *testing.T, test func(*testing.T, slowStore)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, n := newStore(t)
 		slow := &slowNode{node: n}
 		s := kv.NewStore(slow)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
@@ -85,7 +84,7 @@ func TestWaitChange(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s, n := newStore(t)
 				if test.before != nil {
 					test.before(s, n)
@@ -133,7 +132,7 @@ func TestWaitsMissNoChange(t *testing.T) {
 	}
 	for name, call := range calls {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s, n := newStore(t)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
@@ -156,7 +155,7 @@ func TestWaitsMissNoChange(t *testing.T) {
 
 // TestWaitChangeAfterCompaction: a change wakes the caller even if the history has forgotten it already.
 func TestWaitChangeAfterCompaction(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := replicatest.New(&statepb.Limits{HistoryEvents: 2}).Join()
 		s := n.KV()
 		writer := n.Cluster().Join().KV()
@@ -176,7 +175,7 @@ func TestWaitChangeAfterCompaction(t *testing.T) {
 }
 
 func TestWaitsEndWithTheNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, n := newStore(t)
 		change := start(func() (kv.Revision, error) { return s.WaitChange(t.Context(), "a", 0) })
 		event := start(func() (kv.Revision, error) { return s.Event("a").Wait(t.Context(), 0) })
@@ -211,7 +210,7 @@ func TestFireChecksAllConditions(t *testing.T) {
 }
 
 func TestEvent(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, _ := newStore(t)
 		ctx := t.Context()
 		e := s.Event("reload")

@@ -14,7 +14,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
@@ -189,7 +188,7 @@ func drawScenario(t *rapid.T) scenario {
 
 // run runs the scenario and returns the reader and the first error.
 func (s scenario) run(t *testing.T) (r *reader, err error) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		c := replicatest.New(&statepb.Limits{HistoryEvents: s.history})

@@ -11,7 +11,6 @@ import (
 
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
@@ -98,7 +97,7 @@ func TestWatchValuesAreCopies(t *testing.T) {
 
 // TestWatchOfUnchangedKeyNeedsNoResync: changes of other keys that are forgotten do not matter.
 func TestWatchOfUnchangedKeyNeedsNoResync(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := replicatest.New(&statepb.Limits{HistoryEvents: 10}).Join().KV()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -165,7 +164,7 @@ func TestWatchOfManyKeysAndChanges(t *testing.T) {
 // TestWatchFromFutureRevision (S16): if the cluster has not reached the revision, the watch begins with a Resync.
 func TestWatchFromFutureRevision(t *testing.T) {
 	for _, stale := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s, _ := newStore(t)
 			must(s.Set(t.Context(), "a", nil))
 			if stale {
@@ -200,7 +199,7 @@ func TestWatchEnds(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s, n := newStore(t)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/lock"
 )
 
@@ -58,7 +57,7 @@ func TestCancelledAcquireLeavesNoSlot(t *testing.T) {
 	for _, m := range moments {
 		for _, free := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, free %v", m.name, free), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					c, n := nodes(t, 3)
 					var holder *lock.Held
 					if !free {
@@ -97,7 +96,7 @@ func TestCancelledAcquireLeavesNoSlot(t *testing.T) {
 func TestAcquireFails(t *testing.T) {
 	for _, before := range []bool{true, false} {
 		for _, cancellable := range []bool{true, false} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, n := nodes(t, 2)
 				fail := func(_ context.Context, cmd *statepb.Command) error {
 					if isEnter(cmd) {
@@ -149,7 +148,7 @@ func TestCancelledAtGrant(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, gaveUp := 0, 0
 			for round := range 100 {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					c, n := nodes(t, 3)
 					holder := must(n[round%2].Lock("a").Acquire(t.Context())) // on the same node, or another
 					ctx, cancel := context.WithCancelCause(t.Context())
@@ -193,7 +192,7 @@ func TestCancelledAtGrant(t *testing.T) {
 
 // TestSessionEndsDuringAcquire: Acquire replaces a session that has just ended. A waiter fails if its session ends.
 func TestSessionEndsDuringAcquire(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 2)
 		must(0, must(n[0].Lock("a").Acquire(t.Context())).Release(t.Context()))
 		old := n[0].SessionID()
@@ -225,7 +224,7 @@ func TestSessionEndsDuringAcquire(t *testing.T) {
 
 // TestCloseWhileWaiting: all calls fail when the node is closed.
 func TestCloseWhileWaiting(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 2)
 		holder := must(n[0].Lock("a").Acquire(t.Context()))
 		n[1].BeforePropose = func(ctx context.Context, cmd *statepb.Command) error {
@@ -261,7 +260,7 @@ func TestCloseWhileWaiting(t *testing.T) {
 
 // TestTimeoutErrors: the error of a timeout says whether there is no majority, or who holds the lock.
 func TestTimeoutErrors(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, n := nodes(t, 2)
 		holder := must(n[0].Lock("a").Acquire(t.Context()))
 		try := func(name string) *outcome.Error {

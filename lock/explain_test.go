@@ -7,12 +7,11 @@ import (
 	"testing/synctest"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/lock"
 )
 
 func TestOwnersAndWaiters(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 2)
 		ctx := t.Context()
 		l := n[0].Lock("pool", lock.Limit(2), lock.As("first"), lock.Data([]byte("job 7")))
@@ -49,7 +48,7 @@ func TestOwnersAndWaiters(t *testing.T) {
 
 // TestOwnersAreLinearizable (S10): a node that is behind catches up first.
 func TestOwnersAreLinearizable(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, n := nodes(t, 2)
 		n[1].Delay(true)
 		held := must(n[0].Lock("l").Acquire(t.Context()))
@@ -61,7 +60,7 @@ func TestOwnersAreLinearizable(t *testing.T) {
 }
 
 func TestAs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, n := nodes(t, 1)
 		ctx := t.Context()
 		l := n[0].Lock("l", lock.As("job"))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/lock"
 )
@@ -48,7 +47,7 @@ func TestLockLost(t *testing.T) {
 		}, outcome.ErrClosed, outcome.ErrClosed, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, n := nodes(t, 2)
 				ctx := context.WithValue(t.Context(), key{}, "kept")
 				held := must(n[0].Lock("a").Acquire(ctx))
@@ -102,7 +101,7 @@ type key struct{}
 
 // TestLostLockLeaksNothing: Release need not be called for a lost lock.
 func TestLostLockLeaksNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 1)
 		must(n[0].Lock("a").Acquire(t.Context()))
 		c.End(n[0].SessionID())
@@ -116,7 +115,7 @@ func TestLostLockLeaksNothing(t *testing.T) {
 // TestReleaseIsRepeated: Release repeats the command until the cluster has answered.
 func TestReleaseIsRepeated(t *testing.T) {
 	for _, lost := range []bool{false, true} { // the command, or only the answer
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c, n := nodes(t, 2)
 			held := must(n[0].Lock("a").Acquire(t.Context()))
 			failures := 20
@@ -145,7 +144,7 @@ func TestReleaseIsRepeated(t *testing.T) {
 
 // TestReleaseWaitsNoLongerThanItsContext: then it continues in the background.
 func TestReleaseWaitsNoLongerThanItsContext(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 1)
 		held := must(n[0].Lock("a").Acquire(t.Context()))
 		n[0].BeforePropose = func(context.Context, *statepb.Command) error { return errInjected }
@@ -160,7 +159,7 @@ func TestReleaseWaitsNoLongerThanItsContext(t *testing.T) {
 }
 
 func TestRevoke(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 3)
 		ctx := t.Context()
 		held := must(n[0].Lock("a").Acquire(ctx))

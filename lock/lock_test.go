@@ -11,7 +11,6 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/internal/testutil/wait"
@@ -125,7 +124,7 @@ func TestLockTakesTwoEntries(t *testing.T) {
 }
 
 func TestOrder(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 3)
 		var order []string
 		first := must(n[0].Lock("a").Acquire(t.Context()))
@@ -152,7 +151,7 @@ func TestOrder(t *testing.T) {
 }
 
 func TestSemaphore(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 2)
 		ctx := t.Context()
 		limit := lock.Limit(3)
@@ -243,7 +242,7 @@ func TestClusterErrors(t *testing.T) {
 }
 
 func TestExplain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, n := nodes(t, 2)
 		ctx := t.Context()
 		held := must(n[0].Lock("a", lock.Data([]byte("cleaning"))).Acquire(ctx))

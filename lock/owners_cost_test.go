@@ -4,12 +4,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/lock"
 )
 
 func TestOwnersDoesNotCopyWaiters(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const callers = 100
 		_, all := nodes(t, 1)
 		l := all[0].Lock("l", lock.Data([]byte("each copy allocates")))

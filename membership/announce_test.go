@@ -3,16 +3,15 @@ package membership
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // The members receive no packets, so only the direct announcements reach them.
 func TestLeaveTellsEachMember(t *testing.T) {
 	for name, key := range map[string][]byte{"plain": nil, "encrypted": bytes.Repeat([]byte{7}, 32)} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t)
 				f.key = key
 				nodes := f.start(listOf(4), numbered("peer", 4)...)

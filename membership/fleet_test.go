@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
@@ -47,7 +46,7 @@ func TestIdleCostDoesNotGrow(t *testing.T) {
 
 	var small idleCost
 	for _, n := range sizes {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, _, _ := startFleet(t, n-3)
 			time.Sleep(35 * time.Second) // the news of the start fades
 			cost := f.idleCost(syncInterval(n))
@@ -67,7 +66,7 @@ func TestIdleCostDoesNotGrow(t *testing.T) {
 // start nor while many are down.
 func TestLongListIsSearchedTogether(t *testing.T) {
 	long.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const listed, up = 300, 20
 		f := newFleet(t)
 		f.start(listOf(listed), numbered("peer", up)...)
@@ -77,7 +76,7 @@ func TestLongListIsSearchedTogether(t *testing.T) {
 		}
 	})
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const n = 40
 		f := newFleet(t)
 		f.start(listOf(n), numbered("peer", n)...)
@@ -89,7 +88,7 @@ func TestLongListIsSearchedTogether(t *testing.T) {
 }
 
 func TestBurstOfChangesMakesFewViews(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		table := newMemberTable()
 		for _, name := range numbered("old", 200) {
 			table.update(member(name, StatusAlive, 1), time.Now())
@@ -115,7 +114,7 @@ func TestBurstOfChangesMakesFewViews(t *testing.T) {
 }
 
 func TestObserversDisappear(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, listed, observers := startFleet(t, 17)
 		if m, _ := listed[0].Member("observer-0"); !m.Observer {
 			t.Errorf("not an observer: %+v", m)
@@ -137,7 +136,7 @@ func TestChangesOfDepartingObserver(t *testing.T) {
 		"crashes": {func(n *fleetNode) { n.kill(); time.Sleep(10 * time.Second) }, []ChangeKind{Failed, Forgotten}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t)
 				nodes := f.start(listOf(1), "peer-0", "observer")
 				f.awaitAgreement()
@@ -162,7 +161,7 @@ func TestChangesOfDepartingObserver(t *testing.T) {
 }
 
 func TestObserverNameMoves(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, _, observers := startFleet(t, 9)
 
 		f.leaveAll(observers[:1])
@@ -179,7 +178,7 @@ func TestObserverNameMoves(t *testing.T) {
 // A node can hear of a member's new address before it learns of the death at the former one, and
 // memberlist then drops the news. The node finds the member before the first regular exchange.
 func TestMoveHeardBeforeDeath(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		f.timing.ProbeInterval = time.Minute // only the test declares deaths
 		start := func(name string) *fleetNode {
@@ -216,7 +215,7 @@ func TestMoveHeardBeforeDeath(t *testing.T) {
 func TestObserverReturns(t *testing.T) {
 	for _, away := range []time.Duration{0, 2 * time.Minute} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f, listed, observers := startFleet(t, 12)
 
 				observers[0].cut.Store(true)
@@ -235,7 +234,7 @@ func TestObserverReturns(t *testing.T) {
 // TestUnprobedNodeIntroducesItself: an observer that was declared failed returns before the first
 // regular exchange, although it believes that all is well.
 func TestUnprobedNodeIntroducesItself(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		f.timing.ProbeInterval = 200 * time.Millisecond // it notices the silence after 4 to 8 s
 		beforeExchange := time.After(minSyncInterval - time.Millisecond)
@@ -259,7 +258,7 @@ func TestUnprobedNodeIntroducesItself(t *testing.T) {
 // TestObserversReturnTogether: they still probe each other, so they may notice no silence.
 func TestObserversReturnTogether(t *testing.T) {
 	long.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, listed, observers := startFleet(t, 47)
 		time.Sleep(30 * time.Second)
 
@@ -280,7 +279,7 @@ func TestObserversReturnTogether(t *testing.T) {
 
 func TestMemoryIsFlatUnderChurn(t *testing.T) {
 	long.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const batch = 5
 		f, _, _ := startFleet(t, 0)
 

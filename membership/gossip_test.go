@@ -17,7 +17,6 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kith-go/kith/internal/base/late"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 )
 
@@ -128,7 +127,7 @@ func TestTimingFaults(t *testing.T) {
 }
 
 func TestMemberlistLog(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		meter := late.NewMeter(nil)
 		lines := newMemberlistLog(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn})), meter)

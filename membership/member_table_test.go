@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func member(name string, status Status, inc Incarnation) Member {
@@ -217,7 +215,7 @@ func TestSlowReader(t *testing.T) {
 }
 
 func TestWatchEnds(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		table := newMemberTable()
 		table.update(member("a", StatusAlive, 1), time.Now())
 		ctx, cancel := context.WithCancel(t.Context())

@@ -2,14 +2,13 @@ package membership
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // A node misses the packets that announce a move, and the former address keeps answering.
 func TestMissedMoveIsRepaired(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		f.timing.ProbeInterval = time.Hour // no probe declares a death
 		nodes := f.start(listOf(3), numbered("peer", 3)...)

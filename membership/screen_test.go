@@ -9,12 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // wireMessage returns a message of memberlist.
@@ -39,7 +38,7 @@ func compressedMessage(t *testing.T, message []byte) []byte {
 func TestMalformedStreams(t *testing.T) {
 	const userMessageType = 8
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		peer := f.start(listOf(1), "peer-0", "a")[0]
 		f.awaitAgreement()

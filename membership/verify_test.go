@@ -7,13 +7,12 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestVerifyWithoutSockets(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		peer := f.start(listOf(1), "peer-0", "a")[0]
 		f.awaitAgreement()
@@ -38,7 +37,7 @@ func TestVerifyWithoutSockets(t *testing.T) {
 func TestVerify(t *testing.T) {
 	for name, key := range map[string][]byte{"plain": nil, "encrypted": bytes.Repeat([]byte{7}, 32)} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t)
 				f.key = key
 				nodes := f.start(listOf(1), "peer-0", "a", "b", "c")
@@ -96,7 +95,7 @@ func TestVerify(t *testing.T) {
 }
 
 func TestWrongCrashReportShowsNowhere(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		nodes := f.start(listOf(2), "peer-0", "peer-1", "observer")
 		time.Sleep(5 * time.Second)
@@ -112,7 +111,7 @@ func TestWrongCrashReportShowsNowhere(t *testing.T) {
 }
 
 func TestLateNewsOfFormerIncarnationIsRejected(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		peer := f.start(listOf(2), "peer-0", "peer-1")[0]
 		time.Sleep(newcomerTime / 2)

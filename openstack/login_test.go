@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf16"
 
@@ -23,7 +24,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/applicationcredentials"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )
@@ -250,7 +250,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	for i, test := range tests {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			configure(t, test.environment, map[string]string{"clouds.yaml": cloudsYAML(testURL, "  username: alice", test.lines)})
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				cloud := cloudtest.New()
 				cloud.Intercept = func(w http.ResponseWriter, r *http.Request) bool {
 					if strings.HasPrefix(r.URL.Path, "/down") {

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
@@ -144,7 +144,7 @@ func TestCredentials(t *testing.T) {
 // TestWrongCredentials checks that callers learn of wrong credentials at once, and that the client does not repeat
 // them.
 func TestWrongCredentials(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		wrong := options(cloud)
 		wrong.Password = "wrong"
@@ -190,7 +190,7 @@ func TestWrongCredentials(t *testing.T) {
 
 // TestExpiry checks that a token is replaced in the background, before it expires, and that nobody waits for that.
 func TestExpiry(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		client := login(t, options(cloud))
 		must(t, client.CreateContainer(t.Context(), "c", nil))
@@ -213,7 +213,7 @@ func TestExpiry(t *testing.T) {
 // TestThousandsWait checks that one login serves 4,000 callers whose token was revoked, although the first of them
 // gives up.
 func TestThousandsWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		client := login(t, options(cloud))
 		must(t, client.CreateContainer(t.Context(), "c", nil))
@@ -251,7 +251,7 @@ func TestThousandsWait(t *testing.T) {
 
 // TestIdentityDown checks that calls wait while there is no token to be had, within their contexts.
 func TestIdentityDown(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		cloud.SetDown(true)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -272,7 +272,7 @@ func TestIdentityDown(t *testing.T) {
 
 // TestServiceRefusesTokens checks that a service that refuses valid tokens does not cause a login for each request.
 func TestServiceRefusesTokens(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		client := login(t, options(cloud))
 		cloud.Intercept = func(w http.ResponseWriter, r *http.Request) bool {
@@ -300,7 +300,7 @@ func TestServiceRefusesTokens(t *testing.T) {
 func TestManyCallers(t *testing.T) {
 	long.Test(t)
 	t.Run("virtual time", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) { testManyCallers(t, cloudtest.New()) })
+		synctest.Test(t, func(t *testing.T) { testManyCallers(t, cloudtest.New()) })
 	})
 	t.Run("tcp", func(t *testing.T) {
 		cloud := cloudtest.New()
@@ -365,7 +365,7 @@ func testManyCallers(t *testing.T, cloud *cloudtest.Cloud) {
 
 // TestClose checks that Close ends a login in progress and the calls that wait for it.
 func TestClose(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		client := login(t, options(cloud))
 		cloud.SetDown(true)

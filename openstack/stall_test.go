@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )
@@ -53,7 +53,7 @@ func stallingClient(t *testing.T, after int) *openstack.Client {
 
 func TestStalledReply(t *testing.T) {
 	t.Run("a download continues", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			if got, err := read(t, stallingClient(t, 150), "c", "a"); err != nil || !bytes.Equal(got, data(1000)) {
 				t.Errorf("got %d bytes and %v", len(got), err)
 			}
@@ -61,7 +61,7 @@ func TestStalledReply(t *testing.T) {
 	})
 
 	t.Run("without any data", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c, start := stallingClient(t, 0), time.Now()
 			_, download := read(t, c, "c", "a")
 			var list error
@@ -80,7 +80,7 @@ func TestStalledReply(t *testing.T) {
 	})
 
 	t.Run("a slow reader is no stall", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, err := stallingClient(t, 2000).OpenObject(t.Context(), "c", "a")
 			must(t, err)
 			defer r.Close()
@@ -97,7 +97,7 @@ func TestStalledReply(t *testing.T) {
 // TestStalledRequest checks that an upload ends if the cloud stops reading it, but not if the cloud
 // is slow.
 func TestStalledRequest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		c := login(t, options(cloud))
 		must(t, c.CreateContainer(t.Context(), "c", nil))

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )
@@ -36,7 +36,7 @@ func TestOutage(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				cloud := cloudtest.New()
 				client := login(t, options(cloud))
 				failures := 0
@@ -73,7 +73,7 @@ func TestOutage(t *testing.T) {
 // TestSilentService checks that a call without a deadline ends although the service has taken the request and does not
 // answer, and that one with a deadline sends the request again.
 func TestSilentService(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		client := login(t, options(cloud))
 		silent := 2
@@ -103,7 +103,7 @@ func TestSilentService(t *testing.T) {
 
 // TestOutageLog checks that many callers do not fill the log during an outage.
 func TestOutageLog(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		var log lines
 		opts := options(cloud)
@@ -142,7 +142,7 @@ func (l *lines) Write(p []byte) (int, error) {
 
 // TestDeleteAgain checks what a repeated deletion reports if there is nothing to delete.
 func TestDeleteAgain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cloud := cloudtest.New()
 		client := login(t, options(cloud))
 		lost := false

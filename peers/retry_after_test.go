@@ -4,9 +4,8 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // busyServer refuses all requests, and records when they came.
@@ -31,7 +30,7 @@ func TestSyncerObeysRetryAfter(t *testing.T) {
 		"-1":                            usual,
 		"soon":                          usual,
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			server := &busyServer{header: http.Header{"Retry-After": {value}, "Date": {"Mon, 02 Jan 2006 15:00:00 GMT"}}}
 			s, err := NewSyncer(SyncerConfig{URL: "http://localhost/peers", Client: &http.Client{Transport: server}})
 			must(t, err)

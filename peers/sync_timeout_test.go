@@ -7,9 +7,8 @@ import (
 	"net/http/httptrace"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // roundTripFunc is a transport without a network.
@@ -65,7 +64,7 @@ func TestSyncerTimeouts(t *testing.T) {
 		{"slow lookup, silent server", false, 10 * s, never, []attempt{{15 * s, "within 5s"}}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				cfg := SyncerConfig{URL: "http://list.invalid", Client: slowClient(t, test.lookup, test.answer)}
 				if test.copy {
 					cfg.Path = inDir(t, string(encoded(t, some(3))))

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/disk"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/need"
 )
 
@@ -103,7 +103,7 @@ func must(t testing.TB, err error) {
 // watch runs a test in virtual time with a watch of a new file that lists n peers.
 func watch(t *testing.T, n int, test func(t *testing.T, l *listener, path string)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		path := inDir(t, string(encoded(t, some(n))))
 		l := listen(t, func(ctx context.Context) iter.Seq2[Change, error] { return Watch(ctx, path) })
 		if e := l.list(n); e.Previous != nil || len(e.Diff.Added) != n || e.Path != path {

@@ -9,9 +9,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func listenWith(t *testing.T, opts WatchOptions, paths ...string) *listener {
@@ -39,7 +38,7 @@ func TestWatchWithNotifications(t *testing.T) {
 }
 
 func TestWatchWithNoEvents(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		path := inDir(t, string(encoded(t, some(1))))
 		l := listenWith(t, WatchOptions{Poll: 7 * time.Second, NoEvents: true}, path)
 		l.list(1)
@@ -55,7 +54,7 @@ func TestWatchWithNoEvents(t *testing.T) {
 
 // TestWatchWithSeveralPaths: the first file that holds a good list is followed alone.
 func TestWatchWithSeveralPaths(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		first, second := filepath.Join(dir, "first.json"), filepath.Join(dir, "second.json")
 		l := listenWith(t, WatchOptions{Poll: -1, Debounce: -1}, first, second)

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/wakeup"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
@@ -246,7 +246,7 @@ func (a *lastAttemptTooShort) Send(ctx context.Context, _ shard.Request) (transp
 }
 
 func TestDoKeepsTheCauseOfItsWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 

@@ -10,14 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
 
 // withPair runs a test with two connected nodes in virtual time. In a fleet, "edge" is not a hub.
 func withPair(t *testing.T, fleet bool, hub, edge transport.Limits, test func(*testing.T, nodes)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network, n := inproc.New(inproc.Options{}), nodes{}
 		for name, limits := range map[string]transport.Limits{"hub": hub, "edge": edge} {
 			m, err := transport.New(transport.Config{Name: name, Engine: network.Engine("mem:" + name), Limits: limits})

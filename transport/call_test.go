@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
@@ -26,7 +26,7 @@ func TestMiddlewareSeesCallWithoutNode(t *testing.T) {
 		{"no leader", []transport.CallOption{transport.LeaderOf("db")}, transport.ErrUnreachable},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var seen []string
 				record := func(next transport.Caller) transport.Caller {
 					return func(ctx context.Context, peer string, r transport.Message) (transport.Message, error) {

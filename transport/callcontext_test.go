@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func newCall(parent context.Context, timeout time.Duration) *call {
@@ -32,7 +31,7 @@ func TestCallContext(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c := newCall(t.Context(), time.Second)
 				ctx, cancel := derive(c)
 				defer cancel()
@@ -49,7 +48,7 @@ func TestCallContext(t *testing.T) {
 				}
 			})
 			for ending := range 2 {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					parent, cancelParent := context.WithCancel(t.Context())
 					defer cancelParent()
 					c := newCall(parent, 0)
@@ -75,7 +74,7 @@ func TestCallContext(t *testing.T) {
 
 // TestCallContextUnused checks a context that ends before Done is called.
 func TestCallContextUnused(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCall(t.Context(), time.Second)
 		time.Sleep(2 * time.Second)
 		if !errors.Is(c.Err(), context.DeadlineExceeded) {

@@ -4,13 +4,12 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestMessagesWaitDuringSetUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		setUp, end := context.WithCancel(t.Context())
 		defer end()
 		h := newHarness(t, Config{SetUp: setUp, Limits: Limits{Inbound: 8}})

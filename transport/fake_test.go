@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"sync"
 	"testing"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
+	"testing/synctest"
 )
 
 // fakeEngine is an engine whose connections the test controls.
@@ -132,5 +131,5 @@ func rawHead(k kind, id uint64, value uint32, subject string) []byte {
 // runVirtual runs a test with a harness in virtual time.
 func runVirtual(t *testing.T, c Config, f func(*testing.T, *harness)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) { f(t, newHarness(t, c)) })
+	synctest.Test(t, func(t *testing.T) { f(t, newHarness(t, c)) })
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
@@ -97,7 +96,7 @@ func TestCallChoosesHandler(t *testing.T) {
 
 // The first call of a node has to ask its peers for their handlers, also with FailFast.
 func TestFirstCallWithFailFast(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startNodes(t, "alpha", "bravo")
 		n.handle(t, "bravo", "f")
 		time.Sleep(time.Second)
@@ -353,7 +352,7 @@ func TestCacheFor(t *testing.T) {
 // TestCacheForErrors: requests that wait for a call share its error, instead of making one call after the other. If its caller gives
 // up, they share the next call.
 func TestCacheForErrors(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startNodes(t, "alpha")
 		calls := 0
 		err := n["alpha"].Handle("f", func(ctx context.Context, _ transport.Message) (transport.Message, error) {

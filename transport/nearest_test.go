@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
@@ -33,7 +33,7 @@ func TestNearest(t *testing.T) {
 		"then the next nearest":     {handlers: "far mid near", refusing: "near", want: "mid"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := startWithEstimates(t, estimates, "self", "near", "next-door", "mid", "far", "unknown1", "unknown2")
 				for name := range strings.FieldsSeq(c.handlers) {
 					switch name {

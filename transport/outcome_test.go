@@ -5,10 +5,10 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
@@ -20,7 +20,7 @@ func TestRetriedCallStaysUnknown(t *testing.T) {
 		"leader":   {transport.Idempotent(), transport.LeaderOf("lead")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var calls atomic.Int32
 				n := startNodes(t, "alpha", "bravo", "charlie")
 				n.awaitHandlers(t, "f", func(context.Context, transport.Message) (transport.Message, error) {

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -20,7 +20,7 @@ import (
 
 // onSlowLink runs f in virtual time, with two messengers that have 10 MB/s and 20 ms between them.
 func onSlowLink(t *testing.T, f func(t *testing.T, alpha, bravo *transport.Messenger)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New(1)
 		defer network.Close()
 		network.SetDefault(memnet.Conditions{Delay: 20 * time.Millisecond, Bandwidth: 10_000_000})

@@ -5,14 +5,13 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
 
 // A node that joins can connect before the others have listed it.
 func TestTrafficOfPeerThatIsListedLater(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network, n := inproc.New(inproc.Options{}), nodes{}
 		list := []transport.Address{{Name: "member", Endpoint: "mem:member"}, {Name: "joiner", Endpoint: "mem:joiner"}}
 		for _, a := range list {

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
@@ -39,7 +39,7 @@ func startDivider(t *testing.T) (*transport.Messenger, *atomic.Int32) {
 }
 
 func TestTypedCalls(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		alpha, _ := startDivider(t)
 		ctx := t.Context()
 
@@ -70,7 +70,7 @@ func TestTypedCalls(t *testing.T) {
 }
 
 func TestTypedEncodingErrors(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		alpha, calls := startDivider(t)
 		ctx := t.Context()
 

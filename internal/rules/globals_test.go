@@ -146,7 +146,7 @@ func foreignTypes(file *ast.File) (found []string) {
 // no exported declaration uses a type of a dependency.
 func TestNoGlobalState(t *testing.T) {
 	libraryFiles(t, func(path string, _ *token.FileSet, file *ast.File) {
-		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || path == "internal/testutil/leak/leak.go" || path == "internal/testutil/bubble/bubble.go" {
+		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || path == "internal/testutil/leak/leak.go" {
 			return
 		}
 		for _, name := range mutableGlobals(file) {

@@ -162,23 +162,3 @@ func TestNoEnvironmentOrExit(t *testing.T) {
 		})
 	})
 }
-
-// TestOnlyBubbleUsesSynctest: tests in virtual time must avoid a crash of the race detector.
-func TestOnlyBubbleUsesSynctest(t *testing.T) {
-	long.Test(t)
-	allFiles(t, func(path string, fset *token.FileSet, file *ast.File) {
-		if strings.HasPrefix(path, "internal/testutil/bubble/") {
-			return
-		}
-		ast.Inspect(file, func(n ast.Node) bool {
-			call, ok := n.(*ast.SelectorExpr)
-			if !ok {
-				return true
-			}
-			if pkg, ok := call.X.(*ast.Ident); ok && pkg.Name == "synctest" && call.Sel.Name == "Test" {
-				t.Errorf("%s: use bubble.Test of internal/testutil/bubble instead of synctest.Test", fset.Position(call.Pos()))
-			}
-			return true
-		})
-	})
-}

@@ -5,8 +5,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestHang(t *testing.T) {
@@ -18,7 +16,7 @@ func TestHang(t *testing.T) {
 		"kill": {(*Disk).Kill, ErrGone},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				d := New()
 				fs := d.Mount()
 				must(t, fs.MkdirAll("/d"))

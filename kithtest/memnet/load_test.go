@@ -7,9 +7,9 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
@@ -26,7 +26,7 @@ func TestManyHosts(t *testing.T) {
 	}
 	began := time.Now()
 	var received, echoes atomic.Int64
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
 		n.SetDefault(Conditions{Loss: 0.01, Delay: time.Millisecond, Jitter: 4 * time.Millisecond})
 		addr := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 1, byte(i % hosts)}) }

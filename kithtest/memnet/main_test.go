@@ -6,9 +6,9 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 )
 
@@ -38,7 +38,7 @@ type rig struct {
 // virtually runs a test in virtual time.
 func virtually(t *testing.T, f func(r *rig)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
 		defer n.Close()
 		f(&rig{T: t, Network: n, alpha: n.Host(alphaAddr), bravo: n.Host(bravoAddr)})

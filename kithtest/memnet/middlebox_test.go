@@ -9,7 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -36,7 +35,7 @@ func TestFINOrReset(t *testing.T) {
 		{name: "proxy", proxy: true, fin: true, fault: func(n *memnet.Network, _ net.Conn) { n.KillProxy(server) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := memnet.New(1)
 				defer n.Close()
 				if tc.proxy {

@@ -11,9 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // stringAddr is a foreign net.Addr.
@@ -151,7 +150,7 @@ func TestConditionsOutOfRange(t *testing.T) {
 
 // arrivals sends n numbered packets and returns the order in which they arrived.
 func arrivals(t *testing.T, seed uint64, n int, c Conditions, disturb func(*Network)) (order []int) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := New(seed)
 		defer network.Close()
 		network.SetDefault(c)

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtype"
@@ -190,7 +190,7 @@ func TestFollowConfirmsAbsence(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				cloud := newCompute(alpha, bravo)
 				servers := cluster.Servers{Client: login(t, cloud.Cloud), Cluster: "shop", Logger: logger(t)}
 				running, restarted := filepath.Join(t.TempDir(), "peers.json"), filepath.Join(t.TempDir(), "peers.json")

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // guarded calls a write that depends on a.
@@ -251,7 +250,7 @@ func TestLocks(t *testing.T) {
 
 // TestEndNoticedLate checks that a slot may disappear, and be granted again, at the time at which its holder notices that its context has ended.
 func TestEndNoticedLate(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := writer{NewRecorder()}
 		a, b := w.Acquire(1, "l", 1), w.Acquire(2, "l", 1)
 		a.Granted(5)

@@ -7,18 +7,17 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // simulate runs a workload in virtual time on a store with the bug, with watchers, and
 // checks what was recorded.
 func simulate(t *testing.T, w Workload, b bug, loss float64) (h History, r *report) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		recorder, s := NewRecorder(), newStore(w.Seed, b)
 		var late, watchers sync.WaitGroup
 		done := make(chan struct{})
@@ -232,7 +231,7 @@ func (stuck) Do(ctx context.Context, _ Op) Result {
 
 func TestWorkloadEnds(t *testing.T) {
 	t.Run("after its operations, each limited by the timeout", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, start := NewRecorder(), time.Now()
 			Workload{Clients: 2, Ops: 3, Keys: 1, Mix: SingleKey(), Timeout: time.Second}.Run(t.Context(), r, func(int) Client { return stuck{} })
 			if took, n := time.Since(start), len(r.History().Operations); took != 3*time.Second || n != 6 {
@@ -241,7 +240,7 @@ func TestWorkloadEnds(t *testing.T) {
 		})
 	})
 	t.Run("with the context", func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			r, s := NewRecorder(), newStore(0, noBug)

@@ -137,7 +137,8 @@ func buildBesideHashiCorp(t *testing.T, env []string, modules ...string) {
 
 	user.run("go", "mod", "init", "example.com/hello")
 	user.run("go", "get", "github.com/hashicorp/raft@v1.7.3", "github.com/hashicorp/raft-boltdb/v2@v2.3.1")
-	user.run(strings.Fields(regexp.MustCompile(`go mod edit -replace .*`).FindString(readFile(t, checkout(t), "docs/install.md")))...)
+	remedy := regexp.MustCompile(`mod edit -replace .*`).FindString(readFile(t, checkout(t), "docs/install.md"))
+	user.run("go", strings.Fields(remedy)...)
 	for _, m := range modules {
 		user.run("go", "get", m)
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -30,7 +30,7 @@ func TestSameConfiguration(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			bubble.Test(t, func(t *testing.T) { newOperator(t, newExpectSetup(seed), dir, nil).runExpected() })
+			synctest.Test(t, func(t *testing.T) { newOperator(t, newExpectSetup(seed), dir, nil).runExpected() })
 		})
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
@@ -55,7 +55,7 @@ func TestOperator(t *testing.T) {
 			}
 
 			dir := t.TempDir()
-			bubble.Test(t, func(t *testing.T) { newOperator(t, setup, dir, server).run() })
+			synctest.Test(t, func(t *testing.T) { newOperator(t, setup, dir, server).run() })
 		})
 	}
 }

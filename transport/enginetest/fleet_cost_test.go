@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
@@ -82,7 +82,7 @@ func heapBytes() int64 {
 // Nodes with new names join, offer a function, subscribe, publish, are called, and leave.
 func TestMemoryIsFlatAfterManyJoins(t *testing.T) {
 	long.Costly(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, network := &fleet{T: t}, inproc.New(inproc.Options{})
 		start := func(name string, onDemand bool) (*fleetNode, transport.Route) {
 			m, err := transport.New(transport.Config{Name: name, Engine: network.Engine(name)})

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/transport"
@@ -63,7 +63,7 @@ func (b *lockedBuffer) String() string {
 // withFleet runs fn with a fleet of n nodes that have connected to the hubs.
 func withFleet(t *testing.T, n int, fn func(f *fleet), options ...func(*fleet)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{T: t, net: memnet.New(1)}
 		t.Cleanup(func() { f.net.Close() })
 		f.net.SetDefault(memnet.Conditions{Delay: time.Millisecond / 2})

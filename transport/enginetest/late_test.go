@@ -3,11 +3,11 @@ package enginetest
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/base/late"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -21,7 +21,7 @@ func (lateCluster) Accepts(string, uint64, string) bool { return true }
 func (c lateCluster) Meter() *late.Meter                { return c.meter }
 
 func TestLatePeersConnectAndStay(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const delay = 6 * time.Second // longer than each time-out
 		network, key := memnet.New(1), clusterkey.New()
 		defer network.Close()

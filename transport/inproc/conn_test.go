@@ -2,15 +2,15 @@ package inproc_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
 
 func TestHangUpTakesTheDelayOfItsLink(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const delay = 100 * time.Millisecond
 		network := inproc.New(inproc.Options{MinDelay: delay, MaxDelay: delay})
 		list := []transport.Address{{Name: "alpha", Endpoint: "a"}, {Name: "bravo", Endpoint: "b"}}

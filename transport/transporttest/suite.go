@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -82,7 +82,7 @@ func (s Suite) run(t *testing.T, f func(*cluster)) {
 		f(&cluster{T: t, world: s.World(t), nodes: map[string]*node{}})
 	}
 	if s.Virtual {
-		bubble.Test(t, body)
+		synctest.Test(t, body)
 	} else {
 		body(t)
 	}

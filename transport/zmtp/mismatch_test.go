@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/logbudget"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -57,7 +57,7 @@ type listener struct {
 }
 
 func withListener(t *testing.T, key clusterkey.Key, test func(listener)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New(1)
 		t.Cleanup(func() { network.Close() })
 		_, log := startLogging(t, Config{Endpoint: "tcp://10.0.0.1:6000", Key: key, Network: network.Host(netip.MustParseAddr("10.0.0.1"))})

@@ -13,14 +13,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 // The second request takes the connection before the first has returned, and one of the two is canceled.
 func TestCancellationSparesTheOtherRequest(t *testing.T) {
 	for canceled := range 2 {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			network := memnet.New(1)
 			defer network.Close()
 			host, target := network.Host(netip.MustParseAddr("10.0.0.1")), &url.URL{Scheme: "http", Host: "10.0.0.1:80"}

@@ -12,11 +12,10 @@ import (
 	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/internal/base/fair"
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestGateOrder(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := admit.NewGate(1, new(usage.Queue))
 		g.Enter(t.Context(), 5, 0) // larger than the gate
 
@@ -43,7 +42,7 @@ func TestGateOrder(t *testing.T) {
 }
 
 func TestGateForgetsWaiters(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var counts usage.Queue
 		g := admit.NewGate(1, &counts)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -67,7 +66,7 @@ func TestGateForgetsWaiters(t *testing.T) {
 }
 
 func TestGateAdmitsBurst(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := admit.NewGate(4, new(usage.Queue)).AllowBurst(20)
 		for range 2 { // the first burst leaves no trace
 			began, admitted := time.Now(), 0

@@ -2,9 +2,8 @@ package boottime
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // TestClock: the clock never goes back, and runs as fast as Go's own.
@@ -22,7 +21,7 @@ func TestClock(t *testing.T) {
 }
 
 func TestClockCountsVirtualTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		clock := Clock()
 		before := clock()
 		time.Sleep(time.Hour)

@@ -5,14 +5,14 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/disk"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestReplaceOpenFile(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "file")
 		must(t, disk.WriteFile(disk.System{}, path, []byte("first")))
 		reader, err := os.Open(path)

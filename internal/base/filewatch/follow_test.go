@@ -12,13 +12,13 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/internal/base/wakeup"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/wait"
@@ -266,7 +266,7 @@ func TestVirtualTime(t *testing.T) {
 		t.Error("real time counts as virtual")
 	}
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		path := newFile(t)
 		f := start(t, path, File{Config: Config{FastPoll: time.Second}, Settle: 2 * time.Second})
 		begun := time.Now()

@@ -5,10 +5,10 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/late"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // runMeter returns a meter that runs until the test ends.
@@ -21,7 +21,7 @@ func runMeter(t *testing.T, simulated func(context.Context)) *late.Meter {
 }
 
 func TestMeterFollowsLoad(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var queue late.RunQueue
 		m := runMeter(t, queue.Wait)
 
@@ -76,7 +76,7 @@ func TestMeterSeesComputingGoroutines(t *testing.T) {
 }
 
 func TestReportsOfSilentNodesExpire(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := late.NewMeter(nil)
 		m.Note("a", late.Report{Own: time.Second, All: 2 * time.Second})
 		m.Note("b", late.Report{Own: time.Hour})

@@ -3,9 +3,8 @@ package late
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestTimeoutFollowsDelay(t *testing.T) {
@@ -20,7 +19,7 @@ func TestTimeoutFollowsDelay(t *testing.T) {
 		"sender falls silent":   {map[time.Duration]time.Duration{s - 1: s}, s + reportLife + reportHops*s},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				m, began := NewMeter(nil), time.Now()
 				for at, delay := range tt.notices {
 					time.AfterFunc(at, func() { m.TakeNotice("bravo", delay) })

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/logqueue"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestIsHandler(t *testing.T) {
@@ -75,7 +74,7 @@ func (s stuck) LogValue() slog.Value {
 func TestBlockedHandler(t *testing.T) {
 	for _, method := range []string{"Enabled", "Handle", "WithAttrs", "WithGroup", "LogValue"} {
 		t.Run(method, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var out bytes.Buffer
 				h := stuck{slog.NewTextHandler(&out, &slog.HandlerOptions{AddSource: true}), method, make(chan struct{})}
 				log, queue := logqueue.Wrap(slog.New(h))
@@ -123,7 +122,7 @@ func TestBlockedHandler(t *testing.T) {
 }
 
 func TestCloseLeavesBlockedHandler(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		h := stuck{slog.NewTextHandler(&out, nil), "Handle", make(chan struct{})}
 		log, queue := logqueue.Wrap(slog.New(h))
@@ -149,7 +148,7 @@ func TestCloseLeavesBlockedHandler(t *testing.T) {
 }
 
 func TestLevels(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		var level slog.LevelVar
 		h := stuck{slog.NewTextHandler(&out, &slog.HandlerOptions{Level: &level}), "Handle", make(chan struct{})}

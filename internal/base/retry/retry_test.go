@@ -5,10 +5,10 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/retry"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestDelaysDoubleUpToMax(t *testing.T) {
@@ -41,7 +41,7 @@ func TestJitter(t *testing.T) {
 }
 
 func TestSleepEndsWithContext(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		b, start := retry.Backoff{Min: time.Second, Max: time.Hour}, time.Now()

@@ -4,14 +4,14 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/ticker"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestRunDropsMissedTicks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 75*time.Millisecond)
 		defer cancel()
 

@@ -18,7 +18,6 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/net/httpreuse"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -138,7 +137,7 @@ func pauseAtReuse(t *testing.T) (ctx context.Context, offered <-chan struct{}, r
 func TestCancellationSparesTheOtherRequest(t *testing.T) {
 	for _, spared := range []string{"first", "second"} {
 		t.Run(spared, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := startServer(t)
 				send := viaClient(t, &http.Transport{DialContext: s.dial})
 
@@ -173,7 +172,7 @@ func TestCancellationSparesTheOtherRequest(t *testing.T) {
 // its body can be read again.
 func TestSeveralConnectionsAreClosed(t *testing.T) {
 	for _, stream := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := startServer(t)
 			guarded := httpreuse.Guard(&http.Transport{DialContext: s.dial})
 
@@ -235,7 +234,7 @@ func TestSentRequestIsNotRepeated(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := startServer(t)
 				transport := &http.Transport{DialContext: s.dial}
 				configure(transport, s)
@@ -262,7 +261,7 @@ func useHTTP2(transport *http.Transport) {
 
 func TestHTTP2RequestsShareAConnection(t *testing.T) {
 	for name, delay := range map[string]time.Duration{"slow": 0, "hinted": httpreuse.MaxWait} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			transport := &http.Transport{DialContext: startServer(t).dial, MaxConnsPerHost: 1}
 			useHTTP2(transport)
 			send := via(httpreuse.Guard(transport))
@@ -282,7 +281,7 @@ func TestHTTP2RequestsShareAConnection(t *testing.T) {
 
 // TestDialerSendsRequests: they inherit the trace of the request that needs the connection.
 func TestDialerSendsRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := startServer(t)
 		lookUp := via(&http.Transport{DialContext: s.dial})
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -306,7 +305,7 @@ func TestDialerSendsRequests(t *testing.T) {
 }
 
 func TestTraceOfTheCallerStillWorks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		events := make(chan string, 10)
 		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
 			GetConn:              func(string) { events <- "get" },

@@ -3,17 +3,17 @@ package link_test
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 // An address that has proved the key may have many handshakes at once, also slow ones.
 func TestBurstOfHandshakes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, key := memnet.New(1), clusterkey.New()
 		defer n.Close()
 		n.SetDefault(memnet.Conditions{Delay: 400 * time.Millisecond})

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -52,7 +52,7 @@ var toBravo = link.Call{Name: "bravo", Addr: "bravo:8000", Purpose: link.Raft, R
 
 // withKnownBravo runs fn after alpha has reached bravo by its name.
 func withKnownBravo(t *testing.T, fn func(t *testing.T, n *memnet.Network, alpha, bravo *overheard)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		t.Cleanup(func() { n.Close() })
 		n.SetName("bravo", bravoAddr)

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // fakeDial is a PeerConfig.Dial that reports each call and returns the connections that the test
@@ -45,7 +43,7 @@ func TestSlowConnectionStays(t *testing.T) {
 		"almost dead": {10 * time.Second, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				d := newFakeDial()
 				p := NewPeerConn(PeerConfig{Dial: d.dial})
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -76,7 +74,7 @@ func TestSlowConnectionStays(t *testing.T) {
 
 // TestRenew: Renew closes a connection at once, even during a blocked write.
 func TestRenew(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d, lost := newFakeDial(), make(chan error, 10)
 		p := NewPipe(PipeConfig{PeerConfig: PeerConfig{Dial: d.dial, OnDown: func(err error) { lost <- err }}})
 		defer p.Close()

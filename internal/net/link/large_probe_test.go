@@ -2,15 +2,15 @@ package link_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 func TestProbeLarge(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		alpha := listen(t, n, alphaAddr, "alpha", clusterkey.Key{})

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/base/late"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestLateStrangersShakeHands(t *testing.T) {
 	const delay = 8 * time.Second
 	for _, delays := range [][2]time.Duration{{delay, 0}, {0, delay}, {delay, delay}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			network, key := memnet.New(1), clusterkey.New()
 			defer network.Close()
 			network.SetDefault(memnet.Conditions{Delay: time.Millisecond})
@@ -53,7 +53,7 @@ func TestLateStrangersShakeHands(t *testing.T) {
 }
 
 func TestExtendedHandshakesAreLimited(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var slow slowParties
 		slow.add("former")
 		time.Sleep(slowMemory + 1)

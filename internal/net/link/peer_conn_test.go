@@ -7,9 +7,8 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // outcomeOfDial is how a dial ends, and when.
@@ -85,7 +84,7 @@ func TestPeerConnTakesTheFirstAnswer(t *testing.T) {
 		"slow, and it has moved": {dialSilent, slow, "name", addrHeadStart + slow.after},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				reached, times := runPeerConn(t, tc.byAddr, tc.byName)
 				if took := times[len(times)-1]; reached != tc.want || took != tc.after {
 					t.Errorf("reached %q after %v, want %q after %v", reached, took, tc.want, tc.after)
@@ -105,7 +104,7 @@ func TestPeerConnKeepsDiallingTheName(t *testing.T) {
 	for addrFails, byAddr := range failures {
 		for nameFails, byName := range failures {
 			t.Run(addrFails+", "+nameFails, func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					_, times := runPeerConn(t, byAddr, byName)
 
 					var before time.Duration

@@ -16,7 +16,6 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
@@ -194,7 +193,7 @@ func TestPipe(t *testing.T) {
 // nothing listens yet.
 func piped(t *testing.T, edit func(*link.PipeConfig), f func(n *memnet.Network, p *link.Pipe, e *events)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		e := newEvents()

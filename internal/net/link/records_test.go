@@ -3,8 +3,8 @@ package link_test
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -23,7 +23,7 @@ func TestMemberBehindLoadBalancer(t *testing.T) {
 		"ProbeAll, unreachable": {probeAll: true, unreachable: true, want: balancer},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := memnet.New(1)
 				t.Cleanup(func() { n.Close() })
 

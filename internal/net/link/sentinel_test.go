@@ -14,7 +14,6 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -100,7 +99,7 @@ func TestSentinelEnds(t *testing.T) {
 	} {
 		for _, key := range []clusterkey.Key{{}, clusterkey.New()} {
 			t.Run(fmt.Sprint(tc.name, "/tls=", !key.IsZero()), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					p := newSentinelPair(t, key)
 					if tc.proxy {
 						p.network.Proxy(p.bravo.Addr())
@@ -128,7 +127,7 @@ func TestSentinelEnds(t *testing.T) {
 }
 
 func TestSentinelsReturnAfterShortage(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newSentinelPair(t, clusterkey.Key{})
 		p.exhaust()
 		if verdict, ended := p.open(); verdict != 0 || <-ended == nil {

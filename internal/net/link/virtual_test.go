@@ -14,7 +14,6 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -35,7 +34,7 @@ func listen(t *testing.T, n *memnet.Network, addr netip.Addr, name string, key c
 
 // TestEarlyCallersWaitForAttach: a busy program can be slow between opening its port and using it.
 func TestEarlyCallersWaitForAttach(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		alpha := listen(t, n, alphaAddr, "alpha", clusterkey.Key{})
@@ -76,7 +75,7 @@ func TestEarlyCallersWaitForAttach(t *testing.T) {
 
 // TestSilentConnections: many connections that send nothing do not keep a node out, and are closed.
 func TestSilentConnections(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		key := clusterkey.New()
@@ -118,7 +117,7 @@ func TestSilentConnections(t *testing.T) {
 // TestConnectionLimitPerHost: the connections of one address leave room for others. Excess ones are
 // closed at once.
 func TestConnectionLimitPerHost(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		alpha, bravo := listen(t, n, alphaAddr, "alpha", clusterkey.Key{}), listen(t, n, bravoAddr, "bravo", clusterkey.Key{})
@@ -169,7 +168,7 @@ func TestConnectionLimitPerHost(t *testing.T) {
 
 // TestDialTimeout: a dial over a cut path fails after five seconds.
 func TestDialTimeout(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		alpha, bravo := listen(t, n, alphaAddr, "alpha", clusterkey.Key{}), listen(t, n, bravoAddr, "bravo", clusterkey.Key{})
@@ -195,7 +194,7 @@ func TestDialTimeout(t *testing.T) {
 
 // TestAcceptedStreamsHaveNoDeadline: the deadline of the handshake is removed afterwards.
 func TestAcceptedStreamsHaveNoDeadline(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		key := clusterkey.New()
@@ -221,7 +220,7 @@ func TestAcceptedStreamsHaveNoDeadline(t *testing.T) {
 
 // TestReservedConnections: peers can connect although clients of many addresses have filled the port.
 func TestReservedConnections(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
 		alpha, bravo := listen(t, n, alphaAddr, "alpha", clusterkey.Key{}), listen(t, n, bravoAddr, "bravo", clusterkey.Key{})

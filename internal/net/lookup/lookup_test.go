@@ -7,11 +7,11 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/net/lookup"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestResolver(t *testing.T) {
@@ -33,7 +33,7 @@ func TestResolver(t *testing.T) {
 		"the answer expires":         {givenUp, {2 * time.Minute, slow, first, ""}},
 		"a lost query delays no one": {{0, silent, first, ""}, {0, 0, second, second}},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var current atomic.Pointer[attempt]
 			r := lookup.Resolver{Lookup: func(ctx context.Context, _ string) ([]netip.Addr, error) {
 				if a := current.Load(); wakeup.Sleep(ctx, a.delay) && a.record != "" {
@@ -59,7 +59,7 @@ func TestResolver(t *testing.T) {
 }
 
 func TestRetriedDialTriesEachAddress(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := lookup.Resolver{Lookup: func(ctx context.Context, _ string) ([]netip.Addr, error) {
 			wakeup.Sleep(ctx, 5*time.Second)
 			return []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")}, ctx.Err()

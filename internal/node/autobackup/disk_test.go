@@ -8,15 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/recovery"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // A directory that hangs ends the attempt, and gets no further work until it answers.
 func TestDirectoryHangs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, answers, calls := diskWorker{dir: "/backups"}, make(chan struct{}), make(chan struct{}, 9)
 		work := func(context.Context) error {
 			calls <- struct{}{}

@@ -3,13 +3,12 @@ package doctor
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestDiskWatchKeepsLastReading(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		readings := make(chan int64, 2) // afterwards the disk hangs
 		readings <- 900
 		readings <- 100

@@ -4,15 +4,15 @@ import (
 	"errors"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/node/health"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // The pings of an observer wait longer, so its time ends before its attempts do.
 func TestUnansweredPingsAreSilence(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, wait := range []time.Duration{timeout / (2 * maxPings), timeout} {
 			p := prober{Ping: func(string) (time.Duration, error) {
 				time.Sleep(wait)

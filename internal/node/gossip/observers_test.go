@@ -7,15 +7,15 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/timeline"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/membership"
 )
 
 func TestObserverReport(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		report, events := NewObserverReport(), timeline.New("alpha", time.Now)
 		add := func(kind membership.ChangeKind, i int) {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
@@ -18,7 +18,7 @@ func TestBootstrap(t *testing.T) {
 	for n := 1; n <= 5; n++ {
 		for seed := range seeds(16) {
 			t.Run(fmt.Sprintf("%d/%d", n, seed), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w := newSimulation(t, seed, peersOf(phonetic[:n]...))
 					defer w.end()
 					w.injectFaults(10*time.Second, 0)
@@ -37,7 +37,7 @@ func TestBootstrapWithLostDisks(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		for seed := range seeds(50) {
 			t.Run(fmt.Sprintf("%d/%d", n, seed), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w := newSimulation(t, seed, peersOf(phonetic[:n]...))
 					defer w.end()
 					w.injectFaults(10*time.Second, (n-1)/2)
@@ -58,7 +58,7 @@ func TestOverrides(t *testing.T) {
 		for seed := range seeds(36) {
 			wipes := int(seed) % 3
 			t.Run(fmt.Sprintf("%d/%d", n, seed), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w := newSimulation(t, seed, peersOf(phonetic[:n]...))
 					defer w.end()
 					w.several, w.overrides = wipes > 0, true
@@ -83,7 +83,7 @@ func TestChangingLists(t *testing.T) {
 	}
 	for seed := range seeds(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newSimulation(t, seed, peersOf(phonetic[:5]...))
 				defer w.end()
 				w.lists = lists

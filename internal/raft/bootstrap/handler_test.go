@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -130,7 +129,7 @@ func TestAnswers(t *testing.T) {
 
 // TestAnswerEndsWithContext: a request fails when its context ends while the disk hangs.
 func TestAnswerEndsWithContext(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		rec := recordOf(nil, phonetic[:4]...)
 		f, d := bootstrapperWith(t, Identity{})
 		release := make(chan struct{})

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/disk"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -224,7 +224,7 @@ func TestSetAside(t *testing.T) {
 	if err != nil || len(states) != 3 {
 		t.Fatalf("crashes lead to %v; %v", states, err)
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var last string
 		for _, pause := range []time.Duration{time.Hour, time.Hour, 0, 0, 0} { // also several in one second
 			time.Sleep(pause)

@@ -18,7 +18,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/kith-go/kith/internal/base/disk"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -28,7 +27,7 @@ import (
 // run; "wait" lets time pass and prints the state of all nodes that run.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var w *simulation
 			defer func() { w.end() }()
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
@@ -122,7 +121,7 @@ func (w *simulation) running() (text string) {
 // scenario runs f in virtual time with a simulation of the named nodes, none of which is started.
 func scenario(t *testing.T, f func(t *testing.T, w *simulation), names ...string) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newSimulation(t, 1, peersOf(names...))
 		defer w.end()
 		f(t, w)
@@ -280,7 +279,7 @@ func TestWaitingIsLogged(t *testing.T) {
 
 // TestRunEndsWithItsContext: Run returns the cause of its context at any time.
 func TestRunEndsWithItsContext(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cause := errors.New("enough")
 		for _, after := range []time.Duration{0, 100 * time.Millisecond, 3 * time.Second} {
 			f, err := New(Config{
@@ -308,7 +307,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 
 // TestAnswerOfAnotherNode: a response counts only if it comes from the node that was asked.
 func TestAnswerOfAnotherNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		other, _ := bootstrapperWith(t, Identity{})
 		f, err := New(Config{
 			Name: "alpha", Peers: peersOf(phonetic[:4]...), Store: InDirectory(freshDisk().Mount(), stateDir),
@@ -352,7 +351,7 @@ func TestCreateChecksAgain(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var f *Bootstrapper
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()

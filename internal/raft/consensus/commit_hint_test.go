@@ -3,12 +3,12 @@ package consensus
 import (
 	"math"
 	"testing"
+	"testing/synctest"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -49,7 +49,7 @@ func TestCommitHint(t *testing.T) {
 		"an impossible term": {preVoteWithHint(2, 5, math.MaxUint64), 1, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := withOpenChange(t)
 				inLoop(t, r, func() { r.step(tt.hint) })
 
@@ -66,7 +66,7 @@ func TestCommitHint(t *testing.T) {
 // The leader of term 7 has committed an entry of term 5, which that of term 6 did not have (figure
 // 8 of the Raft paper). A late append of term 6 is then no sign of a disk that was rolled back.
 func TestLateAppendAfterCommitHint(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := withOpenChange(t)
 		inLoop(t, r, func() { r.step(preVoteWithHint(2, 5, 7)) })
 

@@ -2,12 +2,12 @@ package consensus
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // rivals are other voters of a member with the lowest ID, whose log ends at index 1.
@@ -22,7 +22,7 @@ var rivals = map[string]struct {
 // Of two voters whose pre-votes cross, only the better one becomes a candidate (S15).
 func TestCrossedPreVotes(t *testing.T) {
 	for name, rival := range rivals {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newGatedMember(t)
 			g.do(func() { g.node.Campaign() })
 			g.receive(voteRequest(pb.MsgPreVote, 2, 2, rival.last))
@@ -41,7 +41,7 @@ func TestCrossedPreVotes(t *testing.T) {
 // After a split vote, only the better candidate campaigns before the election timeout (S15).
 func TestSplitVote(t *testing.T) {
 	for name, rival := range rivals {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newGatedMember(t)
 			g.runForTerm2()
 			g.take(pb.MsgPreVote)
@@ -57,7 +57,7 @@ func TestSplitVote(t *testing.T) {
 
 // A late heartbeat between the pre-vote and the vote does not stop the election (S15).
 func TestVoteAfterHeartbeat(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newGatedMember(t)
 		g.receive(message(pb.MsgHeartbeat, 3, 1))
 		if g.receive(voteRequest(pb.MsgPreVote, 2, 2, 1)); len(g.take(pb.MsgPreVoteResp)) > 0 {
@@ -79,7 +79,7 @@ func TestVoteAfterHeartbeat(t *testing.T) {
 
 // After a crash of the leader, a candidate leaves the voters time to write their votes.
 func TestEarlyCampaignsAwaitVotes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newGatedMember(t)
 		g.receive(message(pb.MsgHeartbeat, 3, 1))
 		g.do(func() { g.memberCrashed(3, "it refuses connections") })

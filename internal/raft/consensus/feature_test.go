@@ -3,11 +3,11 @@ package consensus
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
@@ -39,7 +39,7 @@ func (e *env) wantLevel(name string, want uint64) {
 func TestStoredClusterReachesBase(t *testing.T) {
 	for level := uint64(1); level < state.BaseFeature; level++ {
 		for _, via := range []string{"a", "b"} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				e := startAtLevel(t, level)
 				e.run("crash c")
 				e.wantLevel(via, level)
@@ -79,7 +79,7 @@ func TestLevelRisesAfterLastUpgrade(t *testing.T) {
 		"voter is down":     {node: "c", down: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				e := startAtLevel(t, state.BaseFeature, tc.node)
 				e.runAll("campaign a", "observe o")
 				if tc.down {

@@ -12,7 +12,6 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // A member that must halt falls silent at once, and reports the halt when its mark is on disk (S3).
@@ -31,7 +30,7 @@ func TestMarkPrecedesHalt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newGatedMember(t)
 				g.receive(appended(1, 2, 2))
 				release := g.holdSyncs()

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -9,7 +10,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/wal"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -44,7 +44,7 @@ func appended(previous, entry, commit uint64) *pb.Message {
 // The commit index is written with the next entries, at the next tick, or by Close, whichever is
 // first (S4). If it was not, the node learns it again.
 func TestHardStateIsWritten(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := memdisk.New()
 		r := startMember(t, d)
 		step := func(m *pb.Message) { inLoop(t, r, func() { r.step(m) }) }

@@ -19,7 +19,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // settleTime passes after each command. It is enough to notice silence, and to reconnect.
@@ -54,7 +53,7 @@ const settleTime = 4 * time.Second
 // The command "state [NODE...]" prints the role and the local state of nodes, and takes no time.
 func TestInteraction(t *testing.T) {
 	datadriven.Walk(t, "testdata/interaction", func(t *testing.T, path string) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			e := newEnv(t)
 			datadriven.RunTest(t, path, func(_ *testing.T, d *datadriven.TestData) string {
 				line := d.Cmd

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -11,7 +12,6 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -34,7 +34,7 @@ func TestLeaderTimeIsEncoded(t *testing.T) {
 func TestSnapshotBringsLeaderTime(t *testing.T) {
 	const leaders, own = 4_000, 3_600_000
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		defer there.Close()
 		sender := startMemberWith(t, memdisk.New(), func(_ context.Context, _ *statepb.Member, _ string, purpose link.Purpose) (net.Conn, link.Identity, error) {
@@ -94,7 +94,7 @@ func TestMemberFollowsLeaderTime(t *testing.T) {
 		return probe(from, term, state.AppendEntryHeader(nil, term, 0, nil))
 	}
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := startMember(t, memdisk.New())
 		inLoop(t, m, func() { m.agreedTime = agreedClock{base: 3600 * s, at: m.clock()} })
 		inLoop(t, m, m.publish)
@@ -185,7 +185,7 @@ func TestGainInPartitionIsTakenBack(t *testing.T) {
 // An idle leader sends only heartbeats. They must correct an estimate that a late append has left behind.
 func TestHeartbeatsCorrectEstimate(t *testing.T) {
 	const lag = 3 * time.Second
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := newEnv(t)
 		e.change("start", []string{"3"})
 		e.campaign("a")

@@ -3,19 +3,19 @@ package consensus
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // A leader confirms a renewal only after a majority has confirmed it in the same term (S11), and
 // not while the session ends.
 func TestRenewalsInFlight(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newTestLeader(t)
 		id := c.openSession(7)
 		deadline := func() (at time.Duration) {
@@ -63,7 +63,7 @@ func TestRenewalsInFlight(t *testing.T) {
 
 // The leader and one of three voters are a majority, if both are in the same term (S11).
 func TestRenewalWithoutReadRound(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newTestLeader(t)
 		id := c.openSession(7)
 		time.Sleep(2 * timeouts.Tick)
@@ -93,7 +93,7 @@ func TestRenewalWithoutReadRound(t *testing.T) {
 
 // A new leader keeps a renewal until it has committed an entry, and then asks a majority (S11).
 func TestRenewalBeforeFirstCommit(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newTestLeader(t)
 		id := c.openSession(7)
 		renewed := func() (ok bool) {

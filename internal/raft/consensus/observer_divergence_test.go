@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
@@ -36,7 +36,7 @@ func TestObserverHaltsAtFork(t *testing.T) {
 	for name, f := range forks {
 		for _, reads := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", reads=", reads), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					e := newEnv(t)
 					e.runAll("start 3", "campaign a", "observe o")
 					_, err := e.running("o").Session(t.Context()) // so that it stays registered
@@ -64,7 +64,7 @@ func TestObserverHaltsAtFork(t *testing.T) {
 
 // An observer whose state ends with a snapshot has no entry to compare. It continues all the same.
 func TestObserverReconnectsAfterSnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := newEnv(t)
 		e.runAll("start 3", "campaign a", "observe o")
 		_, err := e.running("o").Session(t.Context()) // so that it need not register again

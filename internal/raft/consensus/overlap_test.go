@@ -2,10 +2,10 @@ package consensus
 
 import (
 	"testing"
+	"testing/synctest"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -27,7 +27,7 @@ func TestAppendThatOverlapsCommittedEntries(t *testing.T) {
 		{5, 7, 7},
 		{6, 7, 4}, // a gap
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := startMember(t, memdisk.New())
 			inLoop(t, r, func() { r.step(entries(2, 4)) })
 			inLoop(t, r, func() { r.step(entries(tt.first, tt.last)) })

@@ -11,13 +11,12 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // withGatedLeader runs a subtest with the leader of term 2.
 func withGatedLeader(t *testing.T, name string, test func(*testing.T, *gatedMember)) {
 	t.Run(name, func(t *testing.T) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newGatedMember(t)
 			g.leadTerm2()
 			g.take(pb.MsgHeartbeat)
@@ -152,7 +151,7 @@ func demotion() *pb.ConfChangeV2 {
 }
 
 func TestReadWithoutRoundNeedsFirstEntry(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newGatedMember(t)
 		g.runForTerm2()
 		g.receive(message(pb.MsgVoteResp, 2, 2))
@@ -250,7 +249,7 @@ func indexAnswer(request *pb.Message, index uint64) *pb.Message {
 
 // Each request states the term at that time, also one that is not on disk. It covers no later read.
 func TestFollowerStatesTerm(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newGatedMember(t)
 		g.holdSyncs()
 		g.receive(message(pb.MsgHeartbeat, 2, 5))
@@ -273,7 +272,7 @@ func TestFollowerStatesTerm(t *testing.T) {
 
 // Each run of a node counts its rounds from 1. An answer to an earlier run ends no read.
 func TestReadIndexOfEarlierRun(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := newEnv(t)
 		e.runAll("start 3", "campaign a")
 		before := e.running("b").readKey(1)
@@ -314,7 +313,7 @@ func TestReadIndexCommits(t *testing.T) {
 		"the entry of another leader": {messages{appended(1, 2, 1), message(pb.MsgHeartbeat, 3, 9)}, nil, 1},
 		"a configuration change":      {messages{change}, nil, 1},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newGatedMember(t)
 			for _, msg := range test.before {
 				g.receive(msg)
@@ -335,7 +334,7 @@ func TestReadIndexCommits(t *testing.T) {
 // A read index commits no configuration change that lies before it either. Only the leader's commit
 // index does, which is on the leader's disk by then (S5).
 func TestReadIndexBehindConfChange(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		kind, data, err := pb.MarshalConfChange(demotion())
 		if err != nil {
 			t.Fatal(err)

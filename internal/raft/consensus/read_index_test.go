@@ -9,13 +9,12 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // No read of a burst waits for an answer or a tick, and most of them share a round.
 func TestBurstOfReads(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startMember(t, memdisk.New())
 		inLoop(t, r, func() { r.step(message(pb.MsgHeartbeat, 2, 1)) })
 		for range 100 {
@@ -40,7 +39,7 @@ func TestBurstOfReads(t *testing.T) {
 func TestRetriesOfReads(t *testing.T) {
 	for name, answers := range map[string]bool{"the leader is late": false, "this node lags": true} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := startMember(t, memdisk.New())
 				inLoop(t, r, func() { r.step(message(pb.MsgHeartbeat, 2, 1)) })
 				go r.Barrier(t.Context()) // this caller stays
@@ -70,7 +69,7 @@ func TestRetriesOfReads(t *testing.T) {
 }
 
 // A late answer to a round of reads does not end reads that arrived after that round (S10).
-func TestLateReadIndexAnswer(t *testing.T) { bubble.Test(t, lateAnswer) }
+func TestLateReadIndexAnswer(t *testing.T) { synctest.Test(t, lateAnswer) }
 
 func lateAnswer(t *testing.T) {
 	r := startMember(t, memdisk.New())
@@ -126,7 +125,7 @@ func lateAnswer(t *testing.T) {
 
 // The answer to any attempt of a round ends its reads.
 func TestAnswerToAnyReadAttempt(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startMember(t, memdisk.New())
 		inLoop(t, r, func() { r.step(message(pb.MsgHeartbeat, 2, 1)) })
 		done := make(chan error, 1)

@@ -3,11 +3,11 @@ package consensus
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // grantFlag marks a confirmation with the revision of the last grant, on the wire.
@@ -36,7 +36,7 @@ func TestRenewalsOfNodeThatIsBehind(t *testing.T) {
 		{"a grant waits", grantFlag | 50, true, 2},
 		{"nothing arrives", grantFlag, false, 3},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := startSingleInBubble(t).core
 			leader := &scriptedLeader{sessionHost: sessionHost{c}, answer: test.answer}
 			leader.all = session.NewManager(c.ctx, c.sessionConfig(), leader)

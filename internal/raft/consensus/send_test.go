@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // Entries that are in flight are not sent again with each answer to a heartbeat.
@@ -44,7 +43,7 @@ func TestUnansweredAppend(t *testing.T) {
 
 // A member that starts can get an append before it has a connection for the answer.
 func TestNewConnectionFromMemberAllowsOneResend(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newTestLeader(t)
 		near, far := net.Pipe()
 		defer near.Close()

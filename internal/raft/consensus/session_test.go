@@ -16,7 +16,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -34,7 +33,7 @@ func (c *core) hasSession(id uint64) (ok bool) {
 // A client's session lasts while it is renewed, and its TTL longer. Then the client gets another
 // one.
 func TestClientSession(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const ttl = 2 * time.Second
 		r := startSingleInBubble(t)
 		s, err := r.ClientSession(t.Context(), "client", ttl)
@@ -82,7 +81,7 @@ func TestClientSession(t *testing.T) {
 // End ends the context first, and may be called twice. If the cluster did not receive it, the
 // client gets the same session again.
 func TestEndClientSession(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startSingleInBubble(t)
 		s, err := r.ClientSession(t.Context(), "client", time.Minute)
 		if err != nil {
@@ -109,7 +108,7 @@ func TestEndClientSession(t *testing.T) {
 }
 
 func TestClientSessionRefused(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startSingleInBubble(t)
 		for client, ttl := range map[string]time.Duration{"": time.Minute, "short": time.Millisecond, "negative": -time.Second, "odd\xff": time.Minute} {
 			if s, err := r.ClientSession(t.Context(), client, ttl); err == nil || outcome.Of(err) != outcome.NotDone {
@@ -135,7 +134,7 @@ func TestClientSessionRefused(t *testing.T) {
 
 // After EndSession a node opens no other session: nothing would end it.
 func TestNoSessionAfterEndSession(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startSingleInBubble(t)
 		s, err := r.Session(t.Context())
 		if err != nil {
@@ -166,7 +165,7 @@ func TestNoSessionAfterEndSession(t *testing.T) {
 
 // Ending a session at the moment of its expiry is no error.
 func TestEndRacesExpiry(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startSingleInBubble(t)
 		const ttl = time.Second
 		for early := -3 * timeouts.Tick; early <= 3*timeouts.Tick; early += timeouts.Tick / 5 {
@@ -187,7 +186,7 @@ func TestEndRacesExpiry(t *testing.T) {
 
 // A session that took more than its TTL to open is usable.
 func TestSessionOpensSlowly(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newTestLeader(t)
 		defer closeMember(c.member)
 		c.acknowledge() // its registration as a proposer
@@ -226,7 +225,7 @@ func TestSessionOpensSlowly(t *testing.T) {
 // A session ends for its holder by the boot-time clock, also if the machine was suspended and Go's
 // timers did not run (S11).
 func TestSessionAfterSuspend(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var slept atomic.Int64
 		origin := time.Now()
 		clock := func() time.Duration { return time.Since(origin) + time.Duration(slept.Load()) }

@@ -13,7 +13,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/snapshot"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // A snapshot says that its entries are committed, so it must not be on disk before the term that has
@@ -24,7 +23,7 @@ func TestSnapshotFollowsTerm(t *testing.T) {
 		"received": func(g *gatedMember) { g.receiveSnapshot(7, snapshot.Meta{Index: 100, Term: 5}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newGatedMember(t)
 				g.receive(appended(1, 2, 1))
 				hasSnapshot := func() bool {
@@ -53,7 +52,7 @@ func TestSnapshotFollowsTerm(t *testing.T) {
 // member can begin with it.
 func TestElectionEndsUselessTransfer(t *testing.T) {
 	for useful, voters := range map[bool][]uint64{false: {1, 2, 3}, true: {2, 3}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newGatedMember(t)
 			here, there := net.Pipe()
 			defer here.Close()
@@ -103,7 +102,7 @@ func (g *gatedMember) receiveSnapshot(term uint64, meta snapshot.Meta) {
 // A leader that is elected again must not pause for the transfers that elections have ended.
 func TestOnlyFailuresOfThisTermCount(t *testing.T) {
 	for term, want := range map[uint64]int{5: 0, 6: 1} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newGatedMember(t)
 			g.receive(message(pb.MsgHeartbeat, 3, 6))
 

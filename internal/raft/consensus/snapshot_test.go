@@ -3,10 +3,10 @@ package consensus
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -27,7 +27,7 @@ func TestSnapshotThreshold(t *testing.T) {
 
 // Without a directory there is no snapshot to postpone, so the log is short from the start.
 func TestLogInMemoryIsShortAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		r, err := Start(Config{
 			Cluster: clusterOf(1), Self: 1, Incarnation: 1, Dial: dialFails, Notifier: new(Notifier),

@@ -15,7 +15,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/snapshot"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -83,7 +82,7 @@ func TestRefusedSnapshot(t *testing.T) {
 
 // A member that has moved can correct its entry in the peers list only after it has caught up.
 func TestSnapshotReachesMovedMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const present = "10.0.0.7:7000"
 		here, there := net.Pipe()
 		defer there.Close()

@@ -3,11 +3,11 @@ package consensus
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
@@ -59,7 +59,7 @@ func TestSweepOnSlowDisks(t *testing.T) {
 	const fsync = 20 * time.Millisecond
 	for name, writes := range map[string]bool{"idle": false, "writes in a row": true} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				e, end := startExpiry(t)
 				e.slowDisks(fsync)
 				time.Sleep(time.Until(end))
@@ -94,7 +94,7 @@ func TestSweepOnSlowDisks(t *testing.T) {
 // counts them.
 func TestFewSweepsFollowAWrite(t *testing.T) {
 	const fsync, perSweep = 40 * time.Millisecond, time.Millisecond
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, end := startExpiry(t)
 		e.slowDisks(fsync)
 		time.Sleep(time.Until(end))
@@ -117,7 +117,7 @@ func TestFewSweepsFollowAWrite(t *testing.T) {
 // sweeps, they would release the batches of later writes, and the window would admit too much.
 func TestQueueCountsSweeps(t *testing.T) {
 	const fsync = 20 * time.Millisecond
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, end := startExpiry(t)
 		e.slowDisks(fsync)
 		for time.Now().Before(end) { // the leader adds sweeps once it has measured slow fsyncs
@@ -137,7 +137,7 @@ func TestQueueCountsSweeps(t *testing.T) {
 
 // A program reads, works for a while, and commits unless a key with the prefix has changed. None does.
 func TestPrefixConditionHoldsInSweep(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, end := startExpiry(t)
 		time.Sleep(time.Until(end) - time.Second)
 

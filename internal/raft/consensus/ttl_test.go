@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/datadriven"
@@ -11,7 +12,6 @@ import (
 	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -29,7 +29,7 @@ import (
 // The output is the TTL that the log has for each node.
 func TestTTL(t *testing.T) {
 	long.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := ttlEnv{newEnv(t), make(map[string]*late.RunQueue), make(map[string]uint64)}
 		e.configure = func(cfg *Config) {
 			e.queues[cfg.Name] = new(late.RunQueue)

@@ -8,6 +8,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -16,7 +17,6 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -110,7 +110,7 @@ func TestImpossibleMessages(t *testing.T) {
 // Without a cluster key anyone can pose as a majority of the followers: impossible messages do not
 // affect the leader.
 func TestImpossibleFrames(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startMember(t, memdisk.New())
 		inLoop(t, r, func() { r.node.Campaign() })
 		inLoop(t, r, func() { r.step(message(pb.MsgPreVoteResp, 2, 2)) })
@@ -148,7 +148,7 @@ func entriesFrom(first, term uint64, n int) []*pb.Entry {
 // A node stops if heartbeats say repeatedly that it has acknowledged entries which it does not
 // have: its log has lost them (S3). A single such heartbeat only ends the connection.
 func TestHeartbeatBeyondTheLog(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startMember(t, memdisk.New())
 		heartbeat := func(commit uint64) error {
 			m := message(pb.MsgHeartbeat, 2, 5)

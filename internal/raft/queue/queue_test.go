@@ -13,7 +13,6 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
@@ -89,7 +88,7 @@ func TestThousandsOfWaiters(t *testing.T) {
 
 // TestSlotsLeaveTheMiddle: slots between others are revoked, also while the node is behind.
 func TestSlotsLeaveTheMiddle(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := replicatest.New(nil)
 		n, p := start(t, c)
 		ctx := t.Context()
@@ -137,7 +136,7 @@ func TestSlotsLeaveTheMiddle(t *testing.T) {
 
 // TestAwaitSeveralPositions: a slot can have several calls of Await, for different positions.
 func TestAwaitSeveralPositions(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := replicatest.New(nil)
 		_, p := start(t, c)
 		ctx := t.Context()
@@ -175,7 +174,7 @@ func TestAwaitSeveralPositions(t *testing.T) {
 
 // TestChosenNames: a session has one slot with a chosen name. The name is free when the slot has been left.
 func TestChosenNames(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := replicatest.New(nil)
 		n, p := start(t, c)
 		ctx := t.Context()
@@ -229,7 +228,7 @@ func TestUnexpectedResult(t *testing.T) {
 // TestNameIsFreeAtOnce: when a slot was left through another node, its name is free as soon as this node has applied
 // that.
 func TestNameIsFreeAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := replicatest.New(nil)
 		n, p := start(t, c)
 		first := must(p.Enter(t.Context(), "enter", groupRequest("g", "name")))
@@ -261,7 +260,7 @@ func TestNameIsFreeAtOnce(t *testing.T) {
 
 // TestCloseWaitsForEnter: no command is proposed after Close has returned.
 func TestCloseWaitsForEnter(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, p := start(t, replicatest.New(nil))
 		must(n.Session(t.Context()))
 		hold := make(chan struct{})

@@ -13,7 +13,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 )
 
@@ -39,7 +38,7 @@ func TestHandoverCost(t *testing.T) {
 
 // handoverCost returns the number of comparisons in 20 handovers.
 func handoverCost(t *testing.T, r queue.Request, waiters int, oneManager bool) (compared uint64) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, _ := start(t, replicatest.New(nil))
 		watches := queue.NewWatches(n)
 		first := max(int(r.Limit), 1)
@@ -82,7 +81,7 @@ func handoverCost(t *testing.T, r queue.Request, waiters int, oneManager bool) (
 // TestCostDoesNotDependOnHolders: a slot of another node comes and waits, and a holder makes room.
 func TestCostDoesNotDependOnHolders(t *testing.T) {
 	cost := func(r queue.Request, holders int) (compared uint64) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := replicatest.New(nil)
 			_, manager := start(t, c)
 			_, other := start(t, c)
@@ -148,7 +147,7 @@ func TestWatchFollowsTheState(t *testing.T) {
 		script := rapid.SliceOfN(steps, 10, 30).Draw(rt, "steps")
 
 		var failure error
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := replicatest.New(nil)
 			n, manager := start(t, c)
 			_, other := start(t, c)

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kith-go/kith/internal/base/disk"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -247,7 +247,7 @@ func TestCompactMakesRoom(t *testing.T) {
 // TestConcurrentCalls: calls from many goroutines run one at a time, in virtual time too, and Close
 // waits for the segment that is being prepared.
 func TestConcurrentCalls(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := memdisk.New()
 		l, _, err := Open(d.Mount(), dir, Options{SegmentBytes: minSegment})
 		must(t, err)

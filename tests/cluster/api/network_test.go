@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -94,7 +94,7 @@ func TestMessagesOverPlainNetwork(t *testing.T) {
 }
 
 func TestMessagesOverMemnet(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network, key := memnet.New(1), kith.NewKey()
 		t.Cleanup(func() { network.Close() })
 		list := &peers.Peers{Peers: []*peers.Peer{

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -35,7 +35,7 @@ type statefulSet struct {
 }
 
 func withStatefulSet(t *testing.T, fn func(*testing.T, *statefulSet)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &statefulSet{t: t, network: memnet.New(1), disks: make(map[int]*memdisk.Disk)}
 		s.network.SetDefault(memnet.Conditions{Delay: time.Millisecond})
 		s.config = kith.Config{Join: "app:7000", Expect: 3, Insecure: true, Dir: "/state"}

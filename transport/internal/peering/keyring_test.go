@@ -2,15 +2,15 @@ package peering
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // A node may be admitted between the check of its key and the note of the rejection.
 func TestNoWarningForKeyAdmittedDuringItsRejection(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newKeyring(clusterkey.New(), nil)
 		key := []byte(r.publicKeys(nodeUser + "new")[0])
 		if user := r.user(key); user != "" {

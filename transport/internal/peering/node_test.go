@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestEndAcceptedSparesNewConnection(t *testing.T) {
 	for name, heardLater := range map[string]bool{"old connection": true, "new connection": false} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				dialed, _ := connect(t)
 				time.Sleep(time.Second)
 

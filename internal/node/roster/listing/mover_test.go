@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/roster/listing"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
@@ -62,7 +62,7 @@ func TestMoveAsksOnlyOwnCluster(t *testing.T) {
 	}}
 
 	for cluster, want := range map[string]int32{own: 1, other: 0} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			network := memnet.New(1)
 			t.Cleanup(func() { network.Close() })
 

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -43,7 +43,7 @@ func (c *idleCluster) Ask(context.Context, string, string, Question) (Report, bo
 }
 
 func TestAgreeingListsCauseNoWork(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster, accept := new(idleCluster), func(*peers.Peers) error { return nil }
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // slowWriter delays the goroutine that logs.
@@ -24,7 +23,7 @@ func TestSearchDoesNotAwaitPastAnswer(t *testing.T) {
 	const member, other = "10.0.0.1:8000", "10.0.0.2:8000"
 
 	for range 20 { // select chooses at random
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			otherFailed, asked := make(chan struct{}, 100), false
 			s := search{contacts: []string{member, other}, log: slog.New(slog.NewTextHandler(slowWriter{}, nil))}
 			s.ask = func(_ context.Context, addr string, connected func()) attempt {

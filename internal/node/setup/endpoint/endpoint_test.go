@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/node/setup/endpoint"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
@@ -32,7 +32,7 @@ func listAt(hosts ...int) *peers.Peers {
 
 // withNetwork runs fn in virtual time.
 func withNetwork(t *testing.T, fn func(*testing.T, *memnet.Network)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New(1)
 		t.Cleanup(func() { network.Close() })
 		fn(t, network)

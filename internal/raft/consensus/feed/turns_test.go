@@ -3,13 +3,12 @@ package feed
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestSnapshotsTakeTurns(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns()
 		take := func(limit time.Duration) *Turn {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)

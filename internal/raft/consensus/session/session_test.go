@@ -4,10 +4,10 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // soundHost is a replica without a problem.
@@ -18,7 +18,7 @@ func (soundHost) Problem() string  { return "" }
 
 // A suspend that ends just before the deadline of a short session leaves the grace to notice it.
 func TestShortSessionAfterSuspend(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var slept atomic.Int64
 		origin := time.Now()
 		c := NewManager(t.Context(), Config{

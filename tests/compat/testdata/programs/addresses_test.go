@@ -8,11 +8,11 @@ import (
 	"reflect"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
@@ -32,7 +32,7 @@ type fleet struct {
 func runFleet(t *testing.T, main func(*fleet)) { runFleetWith(t, func(*fleet, *kith.Config) {}, main) }
 
 func runFleetWith(t *testing.T, configure func(*fleet, *kith.Config), main func(*fleet)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{recorder: record(t), network: memnet.New(1), disks: map[string]*memdisk.Disk{}, configure: configure}
 		f.network.SetDefault(memnet.Conditions{Delay: time.Millisecond})
 		t.Cleanup(func() {

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -17,7 +17,7 @@ import (
 // of the list, which may be an earlier one. front is the part of the server that runs first.
 func follow(t *testing.T, url string, front func(w http.ResponseWriter, r *http.Request) (served bool)) {
 	const apiKey = "the-api-key"
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, begun := record(t), time.Now()
 
 		var version atomic.Int64
