@@ -43,7 +43,7 @@ func TestKeyChangeUnknownKind(t *testing.T) {
 	if _, known, err := decodeChange("", `{"kind":"moved","key":"k","revision":3}`); known || err != nil {
 		t.Errorf("a newer agent's kind: %v, %v", known, err)
 	}
-	text, err := json.Marshal(NewKeyChange(kv.Change{Kind: kv.Deleted, Entry: kv.Entry{Key: "k", Revision: 3}, Previous: 2, Last: true}))
+	text, err := json.Marshal(NewKeyChange(kv.Change{Kind: kv.Deleted, Key: "k", Revision: 3, Previous: 2, Last: true}))
 	if want := `{"kind":"deleted","key":"k","revision":3,"previous":2,"last":true}`; err != nil || string(text) != want {
 		t.Errorf("got %s, %v", text, err)
 	}

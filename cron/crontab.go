@@ -100,7 +100,7 @@ func (c *crontab) logger() *slog.Logger {
 // follow applies changes of the file.
 func (c *crontab) follow(applied []byte) {
 	file := filewatch.File{
-		Config: filewatch.Config{Paths: []string{c.path}, FastPoll: pollInterval},
+		Paths: []string{c.path}, FastPoll: pollInterval,
 		Read:   c.read,
 		Known:  &filewatch.Content{Data: applied},
 		Settle: settleTime,

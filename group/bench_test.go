@@ -96,8 +96,7 @@ func BenchmarkWatch(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ctx := b.Context()
 	changes := 0
 	b.ReportAllocs()
 	b.ResetTimer()

@@ -216,8 +216,7 @@ func TestMembersModel(t *testing.T) {
 				n.Delay(false)
 			}
 			m.check()
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			want, _ := m.nodes[0].Group("g").Members(ctx)
 			for i, f := range watchers {
 				if len(f.faults) > 0 || !slices.Equal(names(f.last.Members), names(want)) {
@@ -426,8 +425,7 @@ func (s *leadSimulation) heal(rt *rapid.T, want int) {
 	for _, n := range s.nodes {
 		n.Delay(false)
 	}
-	time.Sleep(time.Minute)
-	synctest.Wait()
+	synctest.Sleep(time.Minute)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.running) != want {

@@ -194,7 +194,7 @@ func TestWaitsForPeers(t *testing.T) {
 		{"not a member", nil, 1, "b c", false},
 	} {
 		s := kith.Status{Alive: tt.alive, Consensus: &kith.ConsensusStatus{State: tt.state, Members: tt.members}}
-		for _, name := range strings.Fields(tt.missing) {
+		for name := range strings.FieldsSeq(tt.missing) {
 			s.Missing = append(s.Missing, kith.MissingPeer{Name: name})
 		}
 		if got := waitsForPeers(s); got != tt.want {

@@ -156,7 +156,7 @@ func (l listener) Accept() (net.Conn, error) {
 }
 
 func newConn(c net.Conn, k *sessionKeeper) *conn {
-	return &conn{lateConn: lateConn{Conn: c}, keeper: k, id: rand.Text(), keptAlive: make(map[*session]bool)}
+	return &conn{Conn: c, keeper: k, id: rand.Text(), keptAlive: make(map[*session]bool)}
 }
 
 func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger) *sessionKeeper {

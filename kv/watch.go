@@ -164,7 +164,7 @@ func (w *watcher) sendState() error {
 			return err
 		}
 	}
-	return w.send(Change{Kind: Synced, Entry: Entry{Revision: Revision(w.seen)}, Last: true})
+	return w.send(Change{Kind: Synced, Revision: Revision(w.seen), Last: true})
 }
 
 // sendChanges sends changes after w.seen, and reports whether there may be more.
@@ -180,7 +180,7 @@ func (w *watcher) sendChanges() (more bool, err error) {
 		return false, err
 	}
 	if lost != nil {
-		resync := Change{Kind: Resync, Entry: Entry{Revision: Revision(current)}, Previous: Revision(w.seen)}
+		resync := Change{Kind: Resync, Revision: Revision(current), Previous: Revision(w.seen)}
 		if err := w.send(resync); err != nil {
 			return false, err
 		}
@@ -200,7 +200,7 @@ func (w *watcher) sendChanges() (more bool, err error) {
 }
 
 func (w *watcher) newChange(c *state.Change, now uint64, last bool) Change {
-	change := Change{Kind: Deleted, Entry: Entry{Key: c.Name, Revision: Revision(c.Revision)}, Previous: Revision(c.Previous), Last: last}
+	change := Change{Kind: Deleted, Key: c.Name, Revision: Revision(c.Revision), Previous: Revision(c.Previous), Last: last}
 	switch c.Kind {
 	case statepb.Change_SET:
 		change.Kind, change.Entry = Written, w.newEntry(c.Item, now)

@@ -135,7 +135,7 @@ func (h *Hub) Disconnect(ctx context.Context, topics ...string) error {
 		return nil
 	}
 
-	err := h.write(ctx, "disconnect", []record{{kind: disconnectRecord, Event: Event{Topics: topics}}})
+	err := h.write(ctx, "disconnect", []record{{kind: disconnectRecord, Topics: topics}})
 	if errors.Is(err, kv.ErrQuota) {
 		_, err = h.store.Set(ctx, h.key, nil) // an empty value needs no room, and ends all streams
 		return outcome.With("disconnect", h.name, err, outcome.NotDone)

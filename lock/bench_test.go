@@ -59,8 +59,7 @@ func BenchmarkHandover(b *testing.B) {
 			c := replicatest.New(nil)
 			n := c.Join()
 			defer n.Close()
-			ctx, cancel := context.WithCancel(context.Background())
-			defer cancel()
+			ctx := b.Context()
 			l := n.Lock("some/lock")
 			hold, err := l.Acquire(ctx)
 			if err != nil {

@@ -103,7 +103,7 @@ func (s *seedPeers) set(peers []SeedPeer) {
 			next[peer.Name] = old
 			continue
 		}
-		next[peer.Name] = &seedEntry{SeedPeerState: SeedPeerState{SeedPeer: peer}}
+		next[peer.Name] = &seedEntry{SeedPeer: peer}
 	}
 	s.entries = next
 	s.reviewLocked()

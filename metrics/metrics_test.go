@@ -50,8 +50,8 @@ func (fakeNode) Members() []membership.Member {
 
 func (f fakeNode) MessageStats() transport.Stats {
 	s := transport.Stats{
-		Peers: []transport.PeerStats{{PeerStatus: transport.PeerStatus{Name: "bravo", State: transport.Up}, Requests: 3, Latency: transport.Latency{Total: time.Second}},
-			{PeerStatus: transport.PeerStatus{Name: "stranger"}}},
+		Peers: []transport.PeerStats{{Name: "bravo", State: transport.Up, Requests: 3, Latency: transport.Latency{Total: time.Second}},
+			{Name: "stranger"}},
 		Subjects: []transport.SubjectStats{{Subject: "kith.ping"}},
 	}
 	for i := range f.functions {

@@ -27,7 +27,7 @@ var (
 	_ func(*peers.Peers, string, uint32) (*peers.Peer, error) = (*peers.Peers).Localhost
 
 	_ = peers.Peers{
-		Info:  map[string]interface{}{"num_replicas": 1},
+		Info:  map[string]any{"num_replicas": 1},
 		Peers: []*peers.Peer{},
 	}
 	_ = peers.Peer{

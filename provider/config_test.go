@@ -64,17 +64,17 @@ func TestSavedForms(t *testing.T) {
 
 func TestUnreadableFiles(t *testing.T) {
 	for text, want := range map[string]string{
-		"{\"default_priority\": 60,\n\"default_priority\": 70}": "line 2",
-		"{\"default_priority\": 60,\n\"Default_Priority\": 70}": "line 2",
-		"{\"tasks\": {\"CPUInfo\": {},\n\n\"cpuinfo\": {}}}":    "line 3",
-		`{“service_name”: "simple"}`:                            "typographic quote",
-		`{"service_name": "simple",}`:                           "comma",
-		"{\"service_name\": \"caf\xe9\"}":                       "UTF-8",
-		`[]`:                                                    "JSON object",
-		``:                                                      "empty",
-		`{"tasks": [{"priority": 60}]}`:                         "invalid tasks",
-		`{"tasks": {"CPUInfo": 60}}`:                            "invalid tasks.cpuinfo",
-		`{"tasks": {"disk.info": {"priority": "low"}}}`:         "invalid tasks.disk.info.priority",
+		"{\"default_priority\": 60,\n\"default_priority\": 70}":        "line 2",
+		"{\"default_priority\": 60,\n\"Default_Priority\": 70}":        "line 2",
+		"{\"tasks\": {\"CPUInfo\": {},\n\n\"cpuinfo\": {}}}":           "line 3",
+		`{“service_name”: "simple"}`:                                   "typographic quote",
+		`{"service_name": "simple",}`:                                  "comma",
+		"{\"service_name\": \"caf\xe9\"}":                              "UTF-8",
+		`[]`:                                                           "JSON object",
+		``:                                                             "empty",
+		`{"tasks": [{"priority": 60}]}`:                                "invalid tasks",
+		`{"tasks": {"CPUInfo": 60}}`:                                   "invalid tasks.cpuinfo",
+		`{"tasks": {"disk.info": {"priority": "low"}}}`:                "invalid tasks.disk.info.priority",
 		`{"request_timeout": "30s", "default_timeout": "1 fortnight"}`: "invalid default_timeout",
 	} {
 		if _, err := newConfig(t, text, required...); err == nil || !strings.Contains(err.Error(), want) {

@@ -26,8 +26,8 @@ func withPair(t *testing.T, fleet bool, hub, edge transport.Limits, test func(*t
 			t.Cleanup(func() { _ = m.Close() })
 
 			m.SetRoutes([]transport.Route{
-				{Address: transport.Address{Name: "hub", Endpoint: "mem:hub"}},
-				{Address: transport.Address{Name: "edge", Endpoint: "mem:edge"}, OnDemand: fleet},
+				{Name: "hub", Endpoint: "mem:hub"},
+				{Name: "edge", Endpoint: "mem:edge", OnDemand: fleet},
 			})
 			n[name] = m
 		}

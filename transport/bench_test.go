@@ -123,8 +123,8 @@ func BenchmarkCall(b *testing.B) {
 		b.Run(fmt.Sprintf("fleet=%t", fleet), func(b *testing.B) {
 			alpha, bravo := pair(b, inproc.Options{})
 			routes := []transport.Route{
-				{Address: transport.Address{Name: "alpha", Endpoint: "mem:alpha"}, OnDemand: fleet},
-				{Address: transport.Address{Name: "bravo", Endpoint: "mem:bravo"}},
+				{Name: "alpha", Endpoint: "mem:alpha", OnDemand: fleet},
+				{Name: "bravo", Endpoint: "mem:bravo"},
 			}
 			alpha.SetRoutes(routes)
 			bravo.SetRoutes(routes)

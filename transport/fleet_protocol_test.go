@@ -61,7 +61,7 @@ func TestInvalidFleetPackets(t *testing.T) {
 // A client gets what the node that it is connected to publishes, and nothing that is passed on.
 func TestClientsGetNoRelayedPublications(t *testing.T) {
 	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
-		h.SetRoutes([]Route{{Address: Address{Name: "bravo", Endpoint: "there"}}, {Address: Address{Name: "alpha"}, OnDemand: true}})
+		h.SetRoutes([]Route{{Name: "bravo", Endpoint: "there"}, {Name: "alpha", OnDemand: true}})
 		client := h.engine.open(Remote{})
 		client.deliver(kindSubscribe, 1, wantsRelayed, "")
 		client.heads(t)
@@ -85,7 +85,7 @@ func TestHubReportsInBatches(t *testing.T) {
 
 		names := []string{"charlie", "delta", "echo"}
 		for _, name := range names {
-			c := h.engine.open(Remote{Identity: Identity{Name: name, Incarnation: 1}})
+			c := h.engine.open(Remote{Name: name, Incarnation: 1})
 			c.Receive(headOf(t, packet{kind: kindOffer, header: Header{"sum": "7", "other": "1"}}), nil)
 			if name == "delta" {
 				c.Closed(ErrUnreachable)

@@ -203,7 +203,7 @@ type service struct {
 
 func newService(m *Messenger, subject string, h Handler, stream StreamHandler, opts []HandleOption) *service {
 	s := &service{m: m, subject: subject, handler: h, stream: stream,
-		handleOptions: handleOptions{concurrency: defaultConcurrency, queue: defaultQueue, priority: defaultPriority}}
+		concurrency: defaultConcurrency, queue: defaultQueue, priority: defaultPriority}
 	for _, opt := range opts {
 		if opt != nil {
 			opt(&s.handleOptions)

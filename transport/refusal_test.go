@@ -28,7 +28,7 @@ func TestSilentRefusalOfPrefix(t *testing.T) {
 func TestSilentRefusalOfHandler(t *testing.T) {
 	const limit = 10
 	runVirtual(t, Config{Limits: Limits{Prefixes: limit}}, func(t *testing.T, h *harness) {
-		h.SetRoutes([]Route{{Address: Address{Name: "bravo", Endpoint: "there"}}, {Address: Address{Name: "alpha"}, OnDemand: true}})
+		h.SetRoutes([]Route{{Name: "bravo", Endpoint: "there"}, {Name: "alpha", OnDemand: true}})
 		for i := range limit {
 			if err := h.Handle(strconv.Itoa(i), replyEmpty); err != nil {
 				t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -75,8 +76,8 @@ func (m *Messenger) intercept(ctx context.Context, peer string, request Message,
 		sent.Store(max(before, uint32(outcome.Of(err))))
 		return reply, err
 	}
-	for i := len(m.config.Callers) - 1; i >= 0; i-- {
-		next = m.config.Callers[i](next)
+	for _, v := range slices.Backward(m.config.Callers) {
+		next = v(next)
 	}
 
 	reply, err := next(ctx, peer, request)

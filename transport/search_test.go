@@ -41,12 +41,10 @@ func TestSearchStep(t *testing.T) {
 	} {
 		has := func(flag string) bool { return strings.Contains(tc.flags, flag) }
 		state := searchState{
-			findings: findings{
-				early:    has("early"),
-				awaited:  has("awaited"),
-				complete: has("complete"),
-				joining:  has("joining"),
-			},
+			early:         has("early"),
+			awaited:       has("awaited"),
+			complete:      has("complete"),
+			joining:       has("joining"),
 			hasCandidates: has("candidates"),
 			isRetry:       has("retry"),
 			failFast:      has("failFast"),

@@ -21,7 +21,7 @@ type runCommand struct {
 }
 
 func (a *app) runCommand() *cobra.Command {
-	r := runCommand{groupMember: groupMember{app: a}, count: 1}
+	r := runCommand{app: a, count: 1}
 	var line string
 	var byPID bool
 	cmd := &cobra.Command{

@@ -30,7 +30,7 @@ func TestTablesShowZonesIfThereAreAny(t *testing.T) {
 		a := &app{stdout: &members, getenv: func(string) string { return "" }}
 
 		nodes := a.nodesTable(client.Nodes{Nodes: []client.NodeInfo{{Name: "alpha", Zone: zone}, {Name: "bravo"}}}, timeOfDay)
-		status := &client.ConsensusStatus{Members: []client.ConsensusMember{{ConsensusMember: kithtype.ConsensusMember{Name: "alpha", Zone: zone}}}}
+		status := &client.ConsensusStatus{Members: []client.ConsensusMember{{Name: "alpha", Zone: zone}}}
 		status.Observers = []kithtype.ConsensusObserver{{Name: "web"}}
 		a.printConsensusMembers(status, "alpha")
 

@@ -345,7 +345,7 @@ func TestAccessLists(t *testing.T) {
 	}
 	for _, command := range commands {
 		var args []any
-		for _, arg := range strings.Fields(command) {
+		for arg := range strings.FieldsSeq(command) {
 			args = append(args, arg)
 		}
 		if err := s.Do(t.Context(), args...).Err(); err != nil {

@@ -22,7 +22,7 @@ func TestCheckAdditions(t *testing.T) {
 		"needless refusal": {func(a []addition) { a[3].AtMost = 4 }, "wrongly refused"},
 		"stale refusal":    {func(a []addition) { a[3].AtMost, a[3].value = 2, 2 }, "wrongly refused"},
 		"another end": {func(a []addition) {
-			a[3] = addition{Addition: Addition{Delta: -1}, outcome: outcome.Unknown, receipt: 9}
+			a[3] = addition{Delta: -1, outcome: outcome.Unknown, receipt: 9}
 		}, "final value"},
 	} {
 		one := Addition{Delta: 1, AtMost: 3}

@@ -55,10 +55,10 @@ func (w writer) watched(prefix string, after uint64, changes ...kv.Change) {
 }
 
 func written(key, value string, revision, previous kv.Revision) kv.Change {
-	return kv.Change{Kind: kv.Written, Entry: kv.Entry{Key: key, Value: []byte(value), Revision: revision}, Previous: previous, Last: true}
+	return kv.Change{Kind: kv.Written, Key: key, Value: []byte(value), Revision: revision, Previous: previous, Last: true}
 }
 func gone(key string, revision, previous kv.Revision) kv.Change {
-	return kv.Change{Kind: kv.Deleted, Entry: kv.Entry{Key: key, Revision: revision}, Previous: previous, Last: true}
+	return kv.Change{Kind: kv.Deleted, Key: key, Revision: revision, Previous: previous, Last: true}
 }
 func existing(key, value string, revision kv.Revision) kv.Change {
 	c := written(key, value, revision, 0)
@@ -66,7 +66,7 @@ func existing(key, value string, revision kv.Revision) kv.Change {
 	return c
 }
 func synced(revision kv.Revision) kv.Change {
-	return kv.Change{Kind: kv.Synced, Entry: kv.Entry{Revision: revision}, Last: true}
+	return kv.Change{Kind: kv.Synced, Revision: revision, Last: true}
 }
 func resync(previous kv.Revision) kv.Change { return kv.Change{Kind: kv.Resync, Previous: previous} }
 func more(c kv.Change) kv.Change            { c.Last = false; return c }

@@ -131,7 +131,7 @@ func (s *store) change(ops []Op) []Result {
 			previous /= 2
 		}
 		changes = append(changes, kv.Change{
-			Kind: kind, Entry: kv.Entry{Key: key, Value: []byte(value), Revision: kv.Revision(next)}, Previous: kv.Revision(previous),
+			Kind: kind, Key: key, Value: []byte(value), Revision: kv.Revision(next), Previous: kv.Revision(previous),
 		})
 		if s.keys[key] = (Entry{key, value, next}); kind == kv.Deleted {
 			delete(s.keys, key)

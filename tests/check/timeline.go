@@ -218,7 +218,7 @@ func (t *timeline) addPrefix(o *Operation) {
 	for _, key := range slices.Sorted(maps.Keys(t.versions)) {
 		if v := t.at(key, o.Result.Revision); v != nil && !v.deleted && strings.HasPrefix(key, o.Op.Key) {
 			t.versions[key] = append(t.versions[key], &version{
-				Entry: Entry{Key: key, Revision: o.Result.Revision}, deleted: true, earlier: t.mayBeDeleted(key, o.returned), seen: o.returned, by: o,
+				Key: key, Revision: o.Result.Revision, deleted: true, earlier: t.mayBeDeleted(key, o.returned), seen: o.returned, by: o,
 			})
 			t.merge(key)
 		}

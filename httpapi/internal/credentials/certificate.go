@@ -83,7 +83,7 @@ func (c *Certificate) Follow(ctx context.Context, log *slog.Logger) (stop func()
 		return func() {}
 	}
 	file := filewatch.File{
-		Config: filewatch.Config{Paths: paths, FastPoll: time.Second},
+		Paths: paths, FastPoll: time.Second,
 		Read:   c.read,
 		Known:  &filewatch.Content{Path: c.certFile, Data: chainOf(first)},
 		Settle: certificateSettleTime,

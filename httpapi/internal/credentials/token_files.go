@@ -119,7 +119,7 @@ func watchedTokenFile(path, token string) filewatch.File {
 	}
 
 	return filewatch.File{
-		Config: filewatch.Config{Paths: []string{path}, FastPoll: time.Second},
+		Paths: []string{path}, FastPoll: time.Second,
 		Read:   read,
 		Known:  &filewatch.Content{Path: path, Data: []byte(token + "\n")},
 		Settle: tokenSettleTime,

@@ -198,7 +198,7 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 func (s stopped) vacate(ctx context.Context, former formerCopy) error {
 	placeholder := Op{Kind: OpSet, Key: keysOf(s.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")}
 
-	trial := formerCopy{manifest: manifest{Area: 1 - former.Area}}
+	trial := formerCopy{Area: 1 - former.Area}
 	if txns := pack(former.journals, s.limits); len(txns) > 1 {
 		pin := Op{Kind: OpSet, Key: SetPrefix(s.Set) + state.FormerPin}
 		trial.journals = append(slices.Concat(txns[:len(txns)-1]...), pin, placeholder, s.mark())

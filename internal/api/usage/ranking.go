@@ -61,7 +61,7 @@ func (r *Ranking) add(name string, calls, bytes int64) {
 	c := r.current[name]
 	if c == nil {
 		r.makeRoom()
-		c = &counter{Consumer: kithtype.Consumer{Name: strings.Clone(name)}}
+		c = &counter{Name: strings.Clone(name)}
 		r.current[c.Name] = c
 	}
 	c.Calls += calls

@@ -121,7 +121,7 @@ func newFile(t *testing.T) string {
 func TestAtomicReplacementIsDeliveredAtOnce(t *testing.T) {
 	needInotify(t)
 	path := newFile(t)
-	f := start(t, path, File{Config: Config{Poll: never}, Settle: never})
+	f := start(t, path, File{Poll: never, Settle: never})
 
 	for i := range 20 {
 		must(t, replace(path, fmt.Sprint(i)))
@@ -145,7 +145,7 @@ func TestKubernetes(t *testing.T) {
 	update(0)
 	must(t, os.Symlink("..data/file", "file"))
 
-	f := start(t, "file", File{Config: Config{Poll: never}, Settle: never})
+	f := start(t, "file", File{Poll: never, Settle: never})
 	for n := 1; n < 10; n++ {
 		update(n)
 		f.want(fmt.Sprint("..", n))
@@ -195,7 +195,7 @@ func TestDirectoryThatDoesNotExistYet(t *testing.T) {
 	needInotify(t)
 	top := filepath.Join(t.TempDir(), "a")
 	path := filepath.Join(top, "b", "c", "file")
-	f := start(t, path, File{Config: Config{Poll: never, FastPoll: 10 * time.Millisecond}, Settle: time.Millisecond})
+	f := start(t, path, File{Poll: never, FastPoll: 10 * time.Millisecond, Settle: time.Millisecond})
 
 	for _, text := range []string{"one", "two"} {
 		must(t, os.MkdirAll(filepath.Dir(path), 0o700), replace(path, text))
@@ -221,7 +221,7 @@ func TestHalfWrittenFileIsNotDelivered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := newFile(t)
-			f := start(t, path, File{Config: Config{Poll: 10 * time.Millisecond}, Settle: never})
+			f := start(t, path, File{Poll: 10 * time.Millisecond, Settle: never})
 
 			must(t, prepare(path), write(path, "half"))
 			f.waitUntilRead("half")
@@ -237,7 +237,7 @@ func TestOtherLinkDoesNotEndTheWait(t *testing.T) {
 	needInotify(t)
 	t.Chdir(t.TempDir())
 	must(t, write("target", "first"), write("other", ""), os.Symlink("target", "file"))
-	f := start(t, "file", File{Config: Config{Poll: 10 * time.Millisecond}, Settle: never})
+	f := start(t, "file", File{Poll: 10 * time.Millisecond, Settle: never})
 
 	must(t, write("target", "half"))
 	f.waitUntilRead("half")
@@ -268,7 +268,7 @@ func TestVirtualTime(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		path := newFile(t)
-		f := start(t, path, File{Config: Config{FastPoll: time.Second}, Settle: 2 * time.Second})
+		f := start(t, path, File{FastPoll: time.Second, Settle: 2 * time.Second})
 		begun := time.Now()
 
 		time.Sleep(time.Second / 10)
@@ -295,7 +295,7 @@ func TestPollingReplacesRefusedNotifications(t *testing.T) {
 	}
 
 	path := newFile(t)
-	f := start(t, path, File{Config: Config{Poll: never, FastPoll: time.Millisecond, open: open}})
+	f := start(t, path, File{Poll: never, FastPoll: time.Millisecond, open: open})
 	must(t, replace(path, "second"))
 	f.want("second")
 
@@ -311,7 +311,7 @@ func TestSlowPollingFindsSilentChanges(t *testing.T) {
 	must(t, os.MkdirAll("a/b", 0o700), write("a/b/file", "first"))
 	must(t, os.MkdirAll("new/b", 0o700), write("new/b/file", "second"))
 
-	f := start(t, "a/b/file", File{Config: Config{Poll: 10 * time.Millisecond}})
+	f := start(t, "a/b/file", File{Poll: 10 * time.Millisecond})
 	must(t, os.Rename("a", "old"), os.Rename("new", "a"))
 	for string(f.next().Data) != "second" {
 	}
@@ -322,7 +322,7 @@ func TestNeighboursCauseNoReads(t *testing.T) {
 	path := newFile(t)
 	state := path + ".state"
 	must(t, os.Mkdir(state, 0o700))
-	f := start(t, path, File{Config: Config{Poll: never}, Settle: never})
+	f := start(t, path, File{Poll: never, Settle: never})
 
 	for range 50 {
 		must(t, write(path+".log", "line"), replace(filepath.Join(state, "log"), "entry"))
@@ -358,7 +358,7 @@ func TestLinkIntoAnotherDirectory(t *testing.T) {
 	needInotify(t)
 	target, path := newFile(t), filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink(target, path))
-	f := start(t, path, File{Config: Config{Poll: 50 * time.Millisecond}, Settle: time.Millisecond})
+	f := start(t, path, File{Poll: 50 * time.Millisecond, Settle: time.Millisecond})
 
 	for i, save := range []func(path, text string) error{write, replace, write} {
 		must(t, save(target, fmt.Sprint(i)))

@@ -13,7 +13,7 @@ import (
 // process replaces dir or its parents meanwhile. It fails if dir goes through a symbolic link.
 func pin(dir string) (pinned string, release func(), err error) {
 	fd, err := unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	for _, name := range strings.Split(dir, "/") {
+	for name := range strings.SplitSeq(dir, "/") {
 		if name == "" || err != nil {
 			continue
 		}

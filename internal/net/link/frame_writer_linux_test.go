@@ -68,12 +68,12 @@ func TestSendersWrite(t *testing.T) {
 // TestStoppedReader: when the peer stops reading, Send returns false at some time and never blocks.
 func TestStoppedReader(t *testing.T) {
 	down := make(chan error, 1)
-	p, _ := socketPipe(t, PipeConfig{MaxQueue: 1 << 20, PeerConfig: PeerConfig{OnDown: func(err error) {
+	p, _ := socketPipe(t, PipeConfig{MaxQueue: 1 << 20, OnDown: func(err error) {
 		select {
 		case down <- err:
 		default:
 		}
-	}}})
+	}})
 	for p.Send(KindRaft, make([]byte, 1000)) {
 	}
 	if !p.Up() { // a write that waits ends the connection after a while

@@ -51,8 +51,8 @@ func TestIdleConnectionIsReplaced(t *testing.T) {
 	var downs atomic.Int32
 	ups := make(chan struct{}, 10)
 	p := NewPipe(PipeConfig{
-		PeerConfig: PeerConfig{Dial: dialListener(l), OnDown: func(error) { downs.Add(1) }},
-		OnUp:       func(string, Identity) { ups <- struct{}{} },
+		Dial: dialListener(l), OnDown: func(error) { downs.Add(1) },
+		OnUp: func(string, Identity) { ups <- struct{}{} },
 	})
 	defer p.Close()
 	first := <-accepted

@@ -76,7 +76,7 @@ func TestSlowConnectionStays(t *testing.T) {
 func TestRenew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, lost := newFakeDial(), make(chan error, 10)
-		p := NewPipe(PipeConfig{PeerConfig: PeerConfig{Dial: d.dial, OnDown: func(err error) { lost <- err }}})
+		p := NewPipe(PipeConfig{Dial: d.dial, OnDown: func(err error) { lost <- err }})
 		defer p.Close()
 		<-d.calls
 		here, there := net.Pipe()

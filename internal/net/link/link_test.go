@@ -136,7 +136,7 @@ func TestUnknownPurposeAndFutureVersion(t *testing.T) {
 	}
 	// A newer release that still understands version 1 is welcome.
 	conn := dialRaw(t, b)
-	if err := writeHandshake(conn, handshake{Version: 9, Oldest: 1, Hello: Hello{Identity: me, Purpose: Probe}}); err != nil {
+	if err := writeHandshake(conn, handshake{Version: 9, Oldest: 1, Identity: me, Purpose: Probe}); err != nil {
 		t.Fatal(err)
 	}
 	if answer, err := readHandshake(conn); err != nil || answer.Refused != nil {
@@ -198,7 +198,7 @@ func TestStrangers(t *testing.T) {
 	b, _ := open(t, "bravo", func(c *Config) { c.Key, c.Cluster = clusterkey.New(), "shop" })
 	b.Bind(strings.Repeat("ab", 16), 77)
 	conn := dialRaw(t, b)
-	if err := writeHandshake(conn, handshake{Version: Version, Hello: Hello{Identity: Identity{Cluster: "shop", Name: "x"}, Purpose: Probe}}); err != nil {
+	if err := writeHandshake(conn, handshake{Version: Version, Cluster: "shop", Name: "x", Purpose: Probe}); err != nil {
 		t.Fatal(err)
 	}
 	answer, err := io.ReadAll(conn)

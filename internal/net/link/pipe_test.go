@@ -48,12 +48,12 @@ func (e *events) up(string, link.Identity) { e.record(nil) }
 
 // config returns the configuration of a pipe that reports to e.
 func (e *events) config(dial func(context.Context) (net.Conn, error)) link.PipeConfig {
-	cfg := link.PipeConfig{Route: route, OnUp: e.up}
-	cfg.OnDown = e.record
-	cfg.Dial = func(ctx context.Context, _ string) (net.Conn, link.Identity, error) {
-		conn, err := dial(ctx)
-		return conn, link.Identity{}, err
-	}
+	cfg := link.PipeConfig{Route: route, OnUp: e.up,
+		OnDown: e.record,
+		Dial: func(ctx context.Context, _ string) (net.Conn, link.Identity, error) {
+			conn, err := dial(ctx)
+			return conn, link.Identity{}, err
+		}}
 	return cfg
 }
 

@@ -161,17 +161,15 @@ func (m *Monitor) CheckPeers(ctx context.Context, names []string) []Peer {
 
 func (m *Monitor) prober(raft *kithtype.ConsensusStatus) prober {
 	p := prober{
-		Name: m.Endpoint.Self.Name,
-		Fleet: health.Fleet{
-			List:       m.List.Get(),
-			Members:    m.Gossip.Members(),
-			Voters:     health.Voters(raft),
-			Registered: raft.Observers,
-		},
-		Link:     m.Link,
-		Network:  m.Network,
-		Ping:     m.Gossip.Ping,
-		Endpoint: func(name string) string { return m.Messages.Peer(name).Status().Endpoint },
+		Name:       m.Endpoint.Self.Name,
+		List:       m.List.Get(),
+		Members:    m.Gossip.Members(),
+		Voters:     health.Voters(raft),
+		Registered: raft.Observers,
+		Link:       m.Link,
+		Network:    m.Network,
+		Ping:       m.Gossip.Ping,
+		Endpoint:   func(name string) string { return m.Messages.Peer(name).Status().Endpoint },
 	}
 
 	if m.Messages.Port() != 0 {

@@ -67,15 +67,13 @@ type Finding struct {
 
 func (k kind) finding(subject, cause string) Finding {
 	return Finding{
-		Finding: kithtype.Finding{
-			Level:   k.level,
-			About:   k.about,
-			Text:    cause,
-			Code:    k.code,
-			Subject: subject,
-			Cause:   cause,
-			Unready: k.effects&unready != 0,
-		},
+		Level:   k.level,
+		About:   k.about,
+		Text:    cause,
+		Code:    k.code,
+		Subject: subject,
+		Cause:   cause,
+		Unready: k.effects&unready != 0,
 		effects: k.effects,
 	}
 }

@@ -117,8 +117,8 @@ func (n *Node) Heard(hello link.Hello) {
 // cluster that expects this node.
 func eventOf(hello link.Hello) (bootstrap.Event, bool) {
 	event := bootstrap.Event{
-		Kind:      bootstrap.MemberProbed,
-		Contact:   bootstrap.Contact{Name: hello.Name, Addr: hello.Addr.String()},
+		Kind: bootstrap.MemberProbed,
+		Name: hello.Name, Addr: hello.Addr.String(),
 		ClusterID: hello.ClusterID,
 	}
 
@@ -138,8 +138,8 @@ func eventOf(hello link.Hello) (bootstrap.Event, bool) {
 // greeted records the handshake of a node that has run before and is about to start (S1).
 func (n *Node) greeted(hello link.Hello) {
 	n.bootstrap.Hear(bootstrap.Event{
-		Kind:    bootstrap.Greeted,
-		Contact: bootstrap.Contact{Name: hello.Name, Addr: hello.Addr.String()},
+		Kind: bootstrap.Greeted,
+		Name: hello.Name, Addr: hello.Addr.String(),
 	})
 }
 

@@ -129,7 +129,7 @@ func (s *findScript) round(t *testing.T, d *datadriven.TestData) round {
 
 func (s *findScript) event(words []string) (e Event, ok bool) {
 	peer := parseEntry(words[1])
-	e = Event{Contact: Contact{Name: peer.Name, Addr: peer.Addr}, at: s.node.now}
+	e = Event{Name: peer.Name, Addr: peer.Addr, at: s.node.now}
 	if i := slices.Index([]string{"greeting", "probe", "raft", "observe"}, words[0]); i >= 0 {
 		e.Kind, e.ClusterID = EventKind(i), words[2]
 		return e, true

@@ -51,8 +51,7 @@ func (w *simulation) command(d *datadriven.TestData) string {
 		if err != nil {
 			d.Fatalf(w.t, "%v", err)
 		}
-		time.Sleep(pause)
-		synctest.Wait()
+		synctest.Sleep(pause)
 		return w.running()
 	}
 	if d.Cmd == "several-clusters" {

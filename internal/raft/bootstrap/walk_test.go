@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -63,9 +64,7 @@ func (w *walk) log(format string, args ...any) {
 // poll collects the reports of some of the other nodes.
 func (w *walk) poll(n *walkNode) {
 	r := &round{plan: n.plan, reports: map[string]report{}, errs: map[string]error{}, known: map[string]string{}}
-	for name, directory := range n.known {
-		r.known[name] = directory
-	}
+	maps.Copy(r.known, n.known)
 	all := w.rng.IntN(2) == 0
 	for _, o := range w.nodes {
 		if o != n && (all || w.rng.IntN(3) > 0) {

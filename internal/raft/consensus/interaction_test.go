@@ -79,8 +79,7 @@ func (e *env) run(line string) string {
 	} else {
 		e.change(command, args)
 	}
-	time.Sleep(settleTime)
-	synctest.Wait()
+	synctest.Sleep(settleTime)
 	return cmp.Or(e.describeCalls(), "ok\n")
 }
 

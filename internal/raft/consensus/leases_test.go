@@ -81,7 +81,7 @@ func TestRenewalWithoutReadRound(t *testing.T) {
 			{"the same with a shorter TTL", 2, 0, time.Second, true},
 		} {
 			inLoop(t, c.member, func() {
-				request := session.Request{Renewal: session.Renewal{Session: id}, TTL: test.ttl, Term: c.term + test.termsAhead}
+				request := session.Request{Session: id, TTL: test.ttl, Term: c.term + test.termsAhead}
 				c.leader.renew(test.from, c.clock(), session.Requests(request.Values()))
 				if left := c.leader.leases.Deadline(id) - c.clock(); left >= time.Hour != test.want {
 					t.Errorf("%s: the lease has %v left", test.name, left)
@@ -104,7 +104,7 @@ func TestRenewalBeforeFirstCommit(t *testing.T) {
 		c.depose()
 		c.win()
 		inLoop(t, c.member, func() {
-			c.leader.renew(2, c.clock(), []session.Request{{Renewal: session.Renewal{Session: id}, TTL: time.Hour, Term: c.term}})
+			c.leader.renew(2, c.clock(), []session.Request{{Session: id, TTL: time.Hour, Term: c.term}})
 		})
 		if c.acknowledge(); renewed() {
 			t.Error("confirmed without a round")

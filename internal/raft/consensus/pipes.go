@@ -120,16 +120,14 @@ func (m *member) newPipe(to *peer, owner *pipes, up func(addr string, other link
 	}
 
 	return link.NewPipe(link.PipeConfig{
-		PeerConfig: link.PeerConfig{
-			Dial: func(ctx context.Context, addr string) (net.Conn, link.Identity, error) {
-				return m.cfg.Dial(ctx, to.Member, addr, link.Raft)
-			},
-			OnDown:  func(err error) { inLoop(func() { down(err) }) },
-			Relaxed: func() bool { return m.manyLearners.Load() && !to.urgent.Load() },
-			Log:     m.log.With("peer", to.GetName()),
+		Dial: func(ctx context.Context, addr string) (net.Conn, link.Identity, error) {
+			return m.cfg.Dial(ctx, to.Member, addr, link.Raft)
 		},
-		Route: m.route(to.GetRaftId()),
-		OnUp:  func(addr string, other link.Identity) { inLoop(func() { up(addr, other) }) },
+		OnDown:  func(err error) { inLoop(func() { down(err) }) },
+		Relaxed: func() bool { return m.manyLearners.Load() && !to.urgent.Load() },
+		Log:     m.log.With("peer", to.GetName()),
+		Route:   m.route(to.GetRaftId()),
+		OnUp:    func(addr string, other link.Identity) { inLoop(func() { up(addr, other) }) },
 	})
 }
 

@@ -33,7 +33,7 @@ func TestOtherNodesDoNotStarve(t *testing.T) {
 // that was proposed by another one.
 func checkNoStarvation(t *testing.T, clients, commandBytes int, theirs ...*statepb.Batch) {
 	const proposer = 5
-	r := &leader{leaderInputs: leaderInputs{facts: new(facts), proposals: proposal.NewPending(0)}}
+	r := &leader{facts: new(facts), proposals: proposal.NewPending(0)}
 	r.proposals.ReplaceRegistration(proposer, 0)
 	var last []byte
 	for _, b := range theirs {

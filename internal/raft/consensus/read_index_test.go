@@ -22,8 +22,7 @@ func TestBurstOfReads(t *testing.T) {
 			synctest.Wait()
 		}
 
-		time.Sleep(minRoundGap)
-		synctest.Wait()
+		synctest.Sleep(minRoundGap)
 		if r.reads.waiting() {
 			t.Error("reads still wait for a round")
 		}

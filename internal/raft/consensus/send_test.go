@@ -47,7 +47,7 @@ func TestNewConnectionFromMemberAllowsOneResend(t *testing.T) {
 		l := newTestLeader(t)
 		near, far := net.Pipe()
 		defer near.Close()
-		hello := link.Hello{Identity: link.Identity{RaftID: 2}, ToID: l.id}
+		hello := link.Hello{RaftID: 2, ToID: l.id}
 		go l.member.receive(far, hello)
 		frame := link.AppendFrame(nil, hello.Route(), link.KindRaft, encodeMessage(message(pb.MsgHeartbeatResp, 2, l.term)))
 

@@ -234,8 +234,7 @@ func TestSessionAfterSuspend(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		slept.Store(int64(3 * time.Hour)) // suspended
 		r.sessions.Poll()                 // a renewal is the first to look at the clock
 		synctest.Wait()

@@ -27,8 +27,7 @@ func TestSnapshotFollowsTerm(t *testing.T) {
 				g := newGatedMember(t)
 				g.receive(appended(1, 2, 1))
 				hasSnapshot := func() bool {
-					time.Sleep(time.Second)
-					synctest.Wait()
+					synctest.Sleep(time.Second)
 					_, ok := g.store.Snapshots().Latest()
 					return ok
 				}

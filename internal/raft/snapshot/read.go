@@ -43,7 +43,7 @@ func OpenLatest(fs disk.FS, dir string, version uint32) (*Reader, Meta, error) {
 		if m.Size, err = f.Size(); err != nil {
 			return nil, m, errors.Join(fmt.Errorf("snapshot: %w", err), f.Close())
 		}
-		return &Reader{source: source{f: f, m: m, version: version}, close: f.Close}, m, nil
+		return &Reader{f: f, m: m, version: version, close: f.Close}, m, nil
 	}
 	return nil, Meta{}, fmt.Errorf("snapshot: none in %s: %w", dir, os.ErrNotExist)
 }

@@ -459,7 +459,7 @@ func read(file []byte, m Meta) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(&Reader{source: source{version: version, f: f, m: m}})
+	return io.ReadAll(&Reader{version: version, f: f, m: m})
 }
 
 // FuzzReader: arbitrary files are read or rejected without a panic, and only files as a Writer writes

@@ -124,7 +124,7 @@ func (s *Store) Open(m Meta) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{source: source{f: f, m: m, version: version}, close: func() error { return s.release(m, f) }}, nil
+	return &Reader{f: f, m: m, version: version, close: func() error { return s.release(m, f) }}, nil
 }
 
 // Raw opens the file of a snapshot to be sent to another node, which verifies it, and returns its

@@ -60,7 +60,7 @@ func (s *Store) Receive(m Meta) (*Receiver, error) {
 		return nil, err
 	}
 	r := &Receiver{d: d, m: m, grown: make(chan struct{}, 1), ended: make(chan struct{})}
-	r.content = &Reader{source: source{f: arriving{d.f, r}, m: m, version: version, received: true}}
+	r.content = &Reader{f: arriving{d.f, r}, m: m, version: version, received: true}
 	return r, nil
 }
 

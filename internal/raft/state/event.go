@@ -44,11 +44,11 @@ type Event struct {
 
 // SlotName returns the name of a slot's member without the number that distinguishes several slots with the same name.
 func SlotName(member string) string {
-	i := strings.LastIndexByte(member, '#')
-	if i < 0 || i+1 == len(member) || strings.Trim(member[i+1:], "0123456789") != "" {
+	name, number, _ := strings.CutLast(member, "#")
+	if number == "" || strings.Trim(number, "0123456789") != "" {
 		return member
 	}
-	return member[:i]
+	return name
 }
 
 // sessionEvent returns the event of a session that ends.

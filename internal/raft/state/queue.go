@@ -149,7 +149,7 @@ func (m *Machine) mutableQueue(kind statepb.QueueName_Kind, name string) *queue 
 		q = new(*q)
 		q.epoch, q.Slots = m.epoch, slices.Clone(q.Slots)
 	} else {
-		q = &queue{Queue: Queue{Kind: kind, Name: name}, epoch: m.epoch}
+		q = &queue{Kind: kind, Name: name, epoch: m.epoch}
 		m.otherBytes += queueSize(name)
 		if isShardQueue(name) {
 			m.shardQueues[kind]++

@@ -27,13 +27,13 @@ func ShardLock(set string, index int) string {
 // ShardOfLock is the inverse of ShardLock. It returns false for the names of other locks.
 func ShardOfLock(name string) (set string, index int, ok bool) {
 	rest, ok := strings.CutPrefix(name, ShardPrefix)
-	slash := strings.LastIndexByte(rest, '/')
-	if !ok || slash < 0 {
+	set, number, found := strings.CutLast(rest, "/")
+	if !ok || !found {
 		return "", 0, false
 	}
 
-	index, err := strconv.Atoi(rest[slash+1:])
-	return rest[:slash], index, err == nil
+	index, err := strconv.Atoi(number)
+	return set, index, err == nil
 }
 
 func isShardQueue(name string) bool { return strings.HasPrefix(name, ShardPrefix) }

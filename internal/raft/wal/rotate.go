@@ -101,8 +101,8 @@ func (l *Log) nextGeneration() uint32 {
 
 // takeSpare returns a spare segment that is open, or nil.
 func (l *Log) takeSpare() *segment {
-	for i := len(l.spares) - 1; i >= 0; i-- {
-		spare := l.spares[i]
+	for i, spare := range slices.Backward(l.spares) {
+
 		err := l.dir.open(spare)
 		if err == nil {
 			// It will be overwritten, so a crash must not bring back its name as a segment.

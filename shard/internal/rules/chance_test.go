@@ -19,7 +19,7 @@ func TestClosedDeathsDisplaceNoOpenOne(t *testing.T) {
 
 func TestDeathOfSuccessorIsNoRandomKill(t *testing.T) {
 	killer, other := record.Bitmap{}.With(0), record.Bitmap{}.With(1)
-	j := shardJudge{SetFacts: SetFacts{Now: 3000, Shards: make([]ShardFacts, 2)}}
+	j := shardJudge{Now: 3000, Shards: make([]ShardFacts, 2)}
 	j.Ledger.Deaths = []record.Death{
 		{At: 1000, Shards: killer},
 		{At: 1000, Shards: other},
@@ -35,7 +35,7 @@ func TestDeathOfSuccessorIsNoRandomKill(t *testing.T) {
 // in some thousands is that unlucky.
 func TestFewOtherDeathsProveNoLowRate(t *testing.T) {
 	const hits, pause = "-xx-xx-x-x-xx-xxxxx", 20 * time.Second
-	j := shardJudge{SetFacts: SetFacts{Planned: 4, Shards: make([]ShardFacts, 1)}}
+	j := shardJudge{Planned: 4, Shards: make([]ShardFacts, 1)}
 	for _, hit := range hits {
 		j.Now = j.Now.Add(pause)
 		d := record.Death{At: j.Now}

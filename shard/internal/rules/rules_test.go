@@ -45,7 +45,7 @@ func TestRules(t *testing.T) {
 		var s *script
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.HasArg("new") {
-				s = &script{Facts: Facts{Now: time.Unix(1e6, 0), Slow: make(map[int]time.Duration)}}
+				s = &script{Now: time.Unix(1e6, 0), Slow: make(map[int]time.Duration)}
 			}
 
 			var v verdict
@@ -137,8 +137,8 @@ func (s *script) addWorkerFact(l line) bool {
 	case "self":
 		s.Client, s.Runs, s.LoadTimeout = l.HasArg("client"), l.HasArg("runs"), l.duration("timeout")
 	case "peer":
-		w := Peer{Good: !l.HasArg("failing"), Planned: 1}
-		w.Node = l.texts("name")[0]
+		w := Peer{Good: !l.HasArg("failing"), Planned: 1,
+			Node: l.texts("name")[0]}
 		w.Serves, w.Failing = l.HasArg("serves"), !w.Good
 		if l.HasArg("full") {
 			w.Max = 1

@@ -3,6 +3,7 @@ package observers_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -79,9 +80,7 @@ func longCallsSurviveSnapshot(t *testing.T, c *kithtest.Cluster, o *kith.Node, a
 	sim.MustRelease(t, sim.NoError(client.Lock("first").Acquire(ctx)))
 
 	calls := longCalls(o, "node")
-	for name, call := range longCalls(client, "client") {
-		calls[name] = call
-	}
+	maps.Copy(calls, longCalls(client, "client"))
 	calls["Watch"] = func(ctx context.Context) error {
 		for change, err := range o.KV().Watch(ctx, "last", before) {
 			if err != nil || change.Key == "last" {

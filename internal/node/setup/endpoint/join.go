@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/internal/node/setup/locate"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -22,7 +21,7 @@ import (
 func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run locate.Run) (*peers.Peers, error) {
 	name := cmp.Or(c.Name, c.Host.Name)
 	r := request{
-		JoinRequest:  peerlist.JoinRequest{PID: c.PID, Port: port, KeepPort: c.KeepPort, Addresses: c.Host.Addresses, Advertise: c.JoinHost()},
+		PID: c.PID, Port: port, KeepPort: c.KeepPort, Addresses: c.Host.Addresses, Advertise: c.JoinHost(),
 		name:         name,
 		key:          c.Key,
 		patience:     joinTimeout,

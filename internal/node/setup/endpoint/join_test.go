@@ -14,7 +14,6 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/internal/node/setup/locate"
-	"github.com/kith-go/kith/internal/raft/statedir"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -110,7 +109,7 @@ func TestRejoin(t *testing.T) {
 	withNetwork(t, func(t *testing.T, network *memnet.Network) {
 		cfg, list := machine(network, 2), listAt(1, 2)
 		cfg.Name = "bravo"
-		run := locate.Run{Node: statedir.Node{Name: "bravo"}, Dir: cfg.Dir, Base: peerlist.Base{Read: list}, ClusterID: production}
+		run := locate.Run{Name: "bravo", Dir: cfg.Dir, Base: peerlist.Base{Read: list}, ClusterID: production}
 
 		alpha := startMember(t, network, 1, "alpha", "")
 		foreign := startMember(t, network, 3, "charlie", staging, peerlist.JoinReply{Peers: listAt(11, 12, 3)})

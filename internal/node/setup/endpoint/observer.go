@@ -44,7 +44,7 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 	}
 	rand.Shuffle(len(addrs), func(i, j int) { contacts[i], contacts[j] = contacts[j], contacts[i] })
 
-	r := request{JoinRequest: peerlist.JoinRequest{Observer: true}, name: c.Name, key: c.Key}
+	r := request{Observer: true, name: c.Name, key: c.Key}
 	if own != nil {
 		r.doubt = doubtUntil(time.Now().Add(doubtTime), own)
 	}

@@ -155,7 +155,7 @@ func TestNextAfterLoss(t *testing.T) {
 
 		e.Listening(t.Context(), netip.AddrPortFrom(addr(1), 8000), 7000)
 		next := func() endpoint.Step {
-			e.NoteCall(link.Hello{Identity: link.Identity{Name: "bravo", RaftID: 2}, To: "alpha", Purpose: link.Raft})
+			e.NoteCall(link.Hello{Name: "bravo", RaftID: 2, To: "alpha", Purpose: link.Raft})
 			return e.Next(t.Context(), list, nil, addr(9))
 		}
 		if step := next(); step.Control.Addr() != addr(1) || !step.Confirms {

@@ -284,7 +284,7 @@ func TestEntry(t *testing.T) {
 		list := parseList("1:6000")
 		list.Peers[0].Hostname = "first"
 
-		d, err := Decide(Facts{Settings: Settings{Identity: tt.id, Peers: list}})
+		d, err := Decide(Facts{Identity: tt.id, Peers: list})
 		if tt.want == "" && !errors.Is(err, ErrNoMatchingPeer) || tt.want != "" && (err != nil || d.Self.Name != tt.want) {
 			t.Errorf("%s: %v, error %v, want %q", name, d.Self, err, tt.want)
 		}

@@ -16,7 +16,7 @@ func TestUnlistedNodeIsToldWhereToAddIt(t *testing.T) {
 			"add it to the list":                                  {},
 		} {
 			d.List = parseList("1:6000")
-			if err := (Facts{Settings: Settings{Identity: id}}).chooseEntry(&d); err == nil || !strings.Contains(err.Error(), want) {
+			if err := (Facts{Identity: id}).chooseEntry(&d); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%+v: %v, want %q", id, err, want)
 			}
 		}
@@ -27,7 +27,7 @@ func TestUnknownAddressesAreNotBlamedOnTheNetwork(t *testing.T) {
 	cause := errors.New("no netlink sockets")
 	for _, id := range []Identity{{AddressesErr: cause}, {AddressesErr: cause, Advertise: "10.9.0.9"}} {
 		d := Decision{List: parseList("1:6000")}
-		err := Facts{Settings: Settings{Identity: id}}.chooseEntry(&d)
+		err := Facts{Identity: id}.chooseEntry(&d)
 		if !errors.Is(err, ErrNoMatchingPeer) || !errors.Is(err, cause) || strings.Contains(err.Error(), "network is up") {
 			t.Errorf("%+v: %v", id, err)
 		}

@@ -33,12 +33,12 @@ type machine struct {
 
 func newMachine() *machine {
 	return &machine{
-		Identity: Identity{Hostname: "box", Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.1")}},
-		files:    map[string]File{},
-		keys:     map[string]Key{},
-		runs:     map[string]Run{},
-		served:   map[string]*peers.Peers{},
-		names:    map[string]clusterkey.Key{"k1": clusterkey.New(), "k2": clusterkey.New()},
+		Hostname: "box", Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.1")},
+		files:  map[string]File{},
+		keys:   map[string]Key{},
+		runs:   map[string]Run{},
+		served: map[string]*peers.Peers{},
+		names:  map[string]clusterkey.Key{"k1": clusterkey.New(), "k2": clusterkey.New()},
 	}
 }
 
@@ -75,9 +75,9 @@ func (m *machine) do(step string) string {
 	case "file":
 		m.write(abs(w[1]), parseList(w[2]))
 	case "key":
-		m.keys[abs(w[1])] = Key{Choice: Choice{Path: abs(w[1])}, Key: m.names[w[2]], IsKey: true}
+		m.keys[abs(w[1])] = Key{Path: abs(w[1]), Key: m.names[w[2]], IsKey: true}
 	case "hide": // another user's key
-		m.keys[abs(w[1])] = Key{Choice: Choice{Path: abs(w[1])}, Err: fs.ErrPermission, IsKey: true}
+		m.keys[abs(w[1])] = Key{Path: abs(w[1]), Err: fs.ErrPermission, IsKey: true}
 	case "rm":
 		delete(m.files, abs(w[1]))
 	case "mv":
@@ -120,14 +120,12 @@ func (m *machine) survey(settings []string) Facts {
 
 	home := cmp.Or(set["home"], "/home/u")
 	f := Facts{
-		Settings: Settings{
-			Identity:   m.Identity,
-			Cluster:    set["cluster"],
-			Dir:        abs(set["dir"]),
-			Insecure:   set["insecure"] != "",
-			Observer:   set["observer"] != "",
-			Standalone: set["standalone"] != "",
-		},
+		Identity:    m.Identity,
+		Cluster:     set["cluster"],
+		Dir:         abs(set["dir"]),
+		Insecure:    set["insecure"] != "",
+		Observer:    set["observer"] != "",
+		Standalone:  set["standalone"] != "",
 		Named:       abs(set["path"]),
 		Default:     abs(cmp.Or(set["path"], home+"/.fluidfs/peers.json")),
 		Missing:     fs.ErrNotExist,

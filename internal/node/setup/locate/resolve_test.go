@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/base/disk"
-	"github.com/kith-go/kith/internal/raft/statedir"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/peers"
 )
@@ -31,10 +30,10 @@ func (d *lockedDisk) Lock(path string) (io.Closer, error) {
 func TestResolveProbesOnlyWhatDecides(t *testing.T) {
 	self := &peers.Peer{PID: 1, Name: "alpha", IPAddr: "10.0.0.1", ControlPort: 7000}
 	f := Facts{
-		Settings: Settings{Identity: Identity{Name: "alpha"}, Peers: &peers.Peers{Peers: []*peers.Peer{self}}},
+		Name: "alpha", Peers: &peers.Peers{Peers: []*peers.Peer{self}},
 		Runs: []Run{
-			{Node: statedir.Node{Name: "bravo", Address: "10.0.0.2:7000"}, Dir: "other", ClusterID: "1"},
-			{Node: statedir.Node{Name: "alpha", Address: "10.0.0.3:7000"}, Dir: "namesake", ClusterID: "1"},
+			{Name: "bravo", Address: "10.0.0.2:7000", Dir: "other", ClusterID: "1"},
+			{Name: "alpha", Address: "10.0.0.3:7000", Dir: "namesake", ClusterID: "1"},
 		},
 	}
 
@@ -48,7 +47,7 @@ func TestResolveProbesOnlyWhatDecides(t *testing.T) {
 }
 
 func TestDecideUsesTheWorkDirOfTheFacts(t *testing.T) {
-	f := Facts{Settings: Settings{Dir: "state", Standalone: true}, WorkDir: WorkDir(abs("/srv"))}
+	f := Facts{Dir: "state", Standalone: true, WorkDir: WorkDir(abs("/srv"))}
 	if d, err := Decide(f); err != nil || d.Dir.Path != abs("/srv/state") {
 		t.Errorf("got %q, %v", d.Dir.Path, err)
 	}

@@ -168,7 +168,7 @@ func TestCommandAdoptsPartialMatch(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		f := Facts{Settings: Settings{Identity: Identity{Name: "alpha"}, Peers: pairAt(6000)}}
+		f := Facts{Name: "alpha", Peers: pairAt(6000)}
 		d, _ := Resolve(f.Refresh(fs), fs)
 		if !errors.Is(d.DirErr, ErrUnclear) {
 			t.Fatalf("beside %+v: directory %q, error %v", former, d.Dir.Path, d.DirErr)

@@ -142,7 +142,7 @@ func readFile(path string) (File, bool) {
 func readGivenKey(text string, pipes bool) *Key {
 	if text != "" {
 		key, err := clusterkey.Parse(text)
-		return &Key{Choice: Choice{Reason: "Config.Key (--key-file) is set"}, Key: key, Err: err}
+		return &Key{Reason: "Config.Key (--key-file) is set", Key: key, Err: err}
 	}
 
 	path := os.Getenv("KITH_KEY_FILE")
@@ -189,13 +189,13 @@ func (f Facts) readKeys(pipes bool) map[string]Key {
 		key, err := secret.Load(path)
 		switch {
 		case err == nil:
-			keys[path] = Key{Choice: Choice{Path: path}, Key: key, IsKey: true}
+			keys[path] = Key{Path: path, Key: key, IsKey: true}
 		case !errors.Is(err, fs.ErrNotExist):
 			err = fmt.Errorf("kith: the key beside %s: %w", place, err)
 			if uid := os.Geteuid(); uid > 0 && errors.Is(err, fs.ErrPermission) {
 				err = fmt.Errorf("%w; unless another user's node needs it, run `chown %d %s`", err, uid, phrase.Operands(path))
 			}
-			keys[path] = Key{Choice: Choice{Path: path}, Err: err, IsKey: regular && secret.IsKeyFile(path)}
+			keys[path] = Key{Path: path, Err: err, IsKey: regular && secret.IsKeyFile(path)}
 		}
 	}
 	return keys
@@ -207,7 +207,7 @@ func (f *Facts) readRecordedKeys() {
 	for _, run := range f.Runs {
 		path := run.Record.KeyFile
 		if info, err := os.Stat(path); f.GivenKey == nil && (errors.Is(err, fs.ErrPermission) || err == nil && info.Mode().IsRegular()) {
-			key := Key{Choice: Choice{Path: path}, IsKey: true}
+			key := Key{Path: path, IsKey: true}
 			if key.Key, key.Err = secret.Load(path); key.Err != nil {
 				key.Err = fmt.Errorf("kith: the key of the last run: %w", key.Err)
 			}

@@ -104,7 +104,7 @@ func TestFirstStartNamesSharedAddress(t *testing.T) {
 		{[]string{"10.9.0.1", "10.9.0.1", "10.9.0.3"}, askName},
 		{[]string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}, askName},
 	} {
-		err := Facts{Settings: Settings{Identity: id}}.chooseEntry(&Decision{List: trioAt(test.ips...)})
+		err := Facts{Identity: id}.chooseEntry(&Decision{List: trioAt(test.ips...)})
 		if !errors.Is(err, ErrNoMatchingPeer) || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%v: got %v, want %q", test.ips, err, test.want)
 		}

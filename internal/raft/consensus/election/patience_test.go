@@ -28,7 +28,7 @@ func TestPatience(t *testing.T) {
 		var out strings.Builder
 		var now time.Duration
 		p, last := election.NewPatience(timeouts.ElectionTicks), "leads"
-		q := election.Quorum{Voters: election.Voters{Self: 1, Incoming: []uint64{1, 2, 3}}, Connected: true}
+		q := election.Quorum{Self: 1, Incoming: []uint64{1, 2, 3}, Connected: true}
 
 		for line := range strings.Lines(d.Input) {
 			words := strings.Fields(line)
