@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/kith-go/kith/internal/base/outcome"
 )
@@ -163,6 +163,9 @@ func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) 
 		if !field.IsExported() && !(field.Anonymous && field.Type.Kind() == reflect.Struct) {
 			return fmt.Errorf("%s is not exported, so JSON would lose it: export it, or mark it with `json:\"-\"`", path)
 		}
+		if strings.ContainsAny(name, "\"'`\\") {
+			return fmt.Errorf("%s has a quote or a backslash in its JSON name, which JSON would change", path)
+		}
 		if inline {
 			name = "embedded " + use.String()
 		}
@@ -192,18 +195,9 @@ func jsonName(field reflect.StructField) (name string, inline bool) {
 		t = t.Elem()
 	}
 
-	name, _, _ = strings.Cut(field.Tag.Get("json"), ",")
-	if strings.ContainsFunc(name, isReserved) {
-		name = ""
-	}
-	return cmp.Or(name, field.Name), field.Anonymous && name == "" && t.Kind() == reflect.Struct
-}
-
-// isReserved reports whether encoding/json ignores a name that has this character.
-func isReserved(r rune) bool {
-	const asciiEnd, quotes = '~', "\"'`\\"
-	isSymbol := ' ' <= r && r <= asciiEnd && !strings.ContainsRune(quotes, r)
-	return !isSymbol && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	tag := strings.Split(field.Tag.Get("json"), ",")
+	embeds := field.Anonymous || slices.Contains(tag[1:], "embed")
+	return cmp.Or(tag[0], field.Name), embeds && tag[0] == "" && t.Kind() == reflect.Struct
 }
 
 // checkEmbedded checks a type that encodes itself. If it has that method from an embedded field, as

@@ -55,6 +55,13 @@ func TestTypesThatLoseData(t *testing.T) {
 			base
 			Key int `json:"ID"`
 		}{}, "state.Key has the same name"},
+		{struct {
+			Base base `json:",embed"`
+			ID   int
+		}{}, "state.ID has the same name"},
+		{reflect.Zero(reflect.StructOf([]reflect.StructField{
+			{Name: "N", Type: reflect.TypeFor[int](), Tag: `json:"o'clock"`},
+		})).Interface(), "state.N has a quote"},
 	} {
 		err := checkType("state", reflect.TypeOf(c.value))
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {

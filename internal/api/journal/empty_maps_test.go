@@ -21,7 +21,10 @@ func TestEmptyMapsSurvive(t *testing.T) {
 		ByAddr map[netip.Addr]map[string]Tags
 		Large  uint64
 		Only   struct {
-			Odd map[int]int `json:"€,omitempty"` // JSON ignores this name
+			Odd map[int]int `json:"€,omitempty"`
+		}
+		Flat struct {
+			Inner Tags `json:",embed"`
 		}
 	}
 	tags := func() Tags { return Tags{Empty: map[string]int{}, Full: map[string]int{"a": 1}} }
@@ -34,7 +37,7 @@ func TestEmptyMapsSurvive(t *testing.T) {
 		ByAddr: map[netip.Addr]map[string]Tags{netip.IPv6Loopback(): {"<a>": tags()}},
 		Large:  1<<64 - 1,
 	}
-	live.Only.Odd = map[int]int{}
+	live.Only.Odd, live.Flat.Inner = map[int]int{}, tags()
 
 	if e, err := encodeState(live, shapeOf(reflect.TypeFor[state]()), true); err != nil || !reflect.DeepEqual(e.state, live) {
 		t.Errorf("got %s, error %v", e.text, err)

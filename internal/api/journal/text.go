@@ -3,7 +3,6 @@ package journal
 import (
 	"bytes"
 	"encoding"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
@@ -17,15 +16,8 @@ func changesText[T any](data []byte, live, decoded *T) bool {
 	return hasReplacement(data) && textFinder{}.differs(reflect.ValueOf(live), reflect.ValueOf(decoded))
 }
 
-// hasReplacement reports whether JSON has what this release of Go writes for a byte that is not UTF-8.
-// Some releases escape the replacement character, and others do not.
-func hasReplacement(data []byte) bool {
-	if !bytes.Contains(data, []byte(`\u`)) && !bytes.Contains(data, []byte(string(utf8.RuneError))) {
-		return false
-	}
-	quoted, _ := json.Marshal("\xff")
-	return bytes.Contains(data, bytes.Trim(quoted, `"`))
-}
+// hasReplacement reports whether JSON has the character that replaces a byte that is not UTF-8.
+func hasReplacement(data []byte) bool { return bytes.Contains(data, []byte(string(utf8.RuneError))) }
 
 // textFinder has the pointers, maps and slices that were visited.
 type textFinder map[reference]bool
