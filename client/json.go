@@ -103,7 +103,10 @@ func (m Millis) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON decodes a number of milliseconds.
 func (m *Millis) UnmarshalJSON(data []byte) error {
 	var ms float64
-	err := json.Unmarshal(data, &ms)
+	if json.Unmarshal(data, &ms) != nil {
+		return fmt.Errorf("%.40s is not a number of milliseconds", data)
+	}
+
 	*m = Millis(ms * float64(time.Millisecond))
-	return err
+	return nil
 }
