@@ -68,21 +68,24 @@ func (id Identity) IsListed(list *peers.Peers) bool {
 	return id.entry(list) != nil || id.namesake(list) != nil
 }
 
-// hasMoved reports whether the machine fits the list now, but no longer the list before.
-func (id Identity) hasMoved(before, now *peers.Peers) bool {
-	if !id.IsListed(before) {
-		return id.IsListed(now)
+// hasMoved reports whether the machine fits a file, but not the server's former list.
+func (f Facts) hasMoved(before *peers.Peers, file File) bool {
+	if !f.IsListed(before) {
+		return f.IsListed(file.List)
 	}
 
-	// An entry that matches by name can have any address.
+	// An entry that matches by name can have any address, as behind NAT. So only a later edit shows a move.
+	if slices.ContainsFunc(f.Copies(), func(path string) bool { return f.Files[path].Written.After(file.Written) }) {
+		return false
+	}
 	address := func(list *peers.Peers) (ip netip.Addr) {
-		if p := cmp.Or(id.entry(list), id.namesake(list)); p != nil && !p.IsLoopback() {
+		if p := cmp.Or(f.entry(list), f.namesake(list)); p != nil && !p.IsLoopback() {
 			ip, _ = netip.ParseAddr(p.IPAddr)
 		}
 		return ip.Unmap()
 	}
 	from := address(before)
-	return from.IsValid() && !slices.Contains(id.Addresses, from) && slices.Contains(id.Addresses, address(now))
+	return from.IsValid() && !slices.Contains(f.Addresses, from) && slices.Contains(f.Addresses, address(file.List))
 }
 
 // MayBeListed reports whether one or more entries of the list match this node.

@@ -254,7 +254,7 @@ func (f Facts) StandIns() []string {
 		return f.Copies()
 	}
 
-	if own == nil || label(own) == label(list) && f.hasMoved(own, list) {
+	if own == nil || label(own) == label(list) && f.hasMoved(own, f.Files[found]) {
 		return []string{found}
 	}
 	return f.Copies()
