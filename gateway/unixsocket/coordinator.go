@@ -113,14 +113,14 @@ func (g *gateway) serveHTTP() (stop func(context.Context)) {
 			}
 		}),
 	}
-	serving.DropUnused(server)
+	shutdown := serving.DropUnused(server)
 	g.running.Go(func() {
 		if err := server.Serve(g.HTTP); !errors.Is(err, http.ErrServerClosed) {
 			g.Logger.Error("the HTTP entry has failed", "error", err)
 		}
 	})
 	return func(ctx context.Context) {
-		_ = server.Shutdown(ctx)
+		_ = shutdown(ctx)
 		_ = server.Close()
 	}
 }

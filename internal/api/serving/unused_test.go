@@ -6,7 +6,10 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // Package http reports the states of HTTP/2 connections from other code, with wrapped connections.
@@ -20,7 +23,7 @@ func TestDropUnusedSparesRequests(t *testing.T) {
 				io.WriteString(w, "whole")
 			}))
 			defer s.Close()
-			DropUnused(s.Config)
+			shutdown := DropUnused(s.Config)
 
 			switch protocol {
 			case "HTTP/2":
@@ -47,7 +50,7 @@ func TestDropUnusedSparesRequests(t *testing.T) {
 			defer reply.Body.Close()
 
 			stopped := make(chan error)
-			go func() { stopped <- s.Config.Shutdown(context.Background()) }()
+			go func() { stopped <- shutdown(context.Background()) }()
 			io.ReadAll(unused)
 			close(dropped)
 
@@ -59,4 +62,35 @@ func TestDropUnusedSparesRequests(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The client has a connection when Shutdown begins, and its preface is still on its way.
+func TestDropUnusedAwaitsHTTP2(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := httptest.NewTestServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		s.Config.Protocols = new(http.Protocols)
+		s.Config.Protocols.SetUnencryptedHTTP2(true)
+		shutdown := DropUnused(s.Config)
+
+		var stopping sync.WaitGroup
+		defer stopping.Wait()
+		transport := s.Client().Transport.(*http.Transport)
+		defer transport.CloseIdleConnections()
+
+		dial := transport.DialContext
+		transport.Protocols = s.Config.Protocols
+		transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := dial(ctx, network, addr)
+			synctest.Wait()
+			stopping.Go(func() { shutdown(context.Background()) })
+			time.Sleep(handshakeTime / 2)
+			return conn, err
+		}
+
+		reply, err := s.Client().Post("http://shop/", "", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reply.Body.Close()
+	})
 }
