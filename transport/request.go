@@ -76,8 +76,8 @@ func (m *Messenger) intercept(ctx context.Context, peer string, request Message,
 		sent.Store(max(before, uint32(outcome.Of(err))))
 		return reply, err
 	}
-	for _, v := range slices.Backward(m.config.Callers) {
-		next = v(next)
+	for _, wrap := range slices.Backward(m.config.Callers) {
+		next = wrap(next)
 	}
 
 	reply, err := next(ctx, peer, request)

@@ -74,9 +74,8 @@ func beginsJSON(text []byte) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || err == nil && json.Valid(text)
 }
 
-// offendingByte returns the offset of the first byte that makes text invalid JSON. Depending on the
-// release of Go, syntax.Offset points after that byte, after its character, or after its escape
-// sequence.
+// offendingByte returns the offset of the first byte that makes text invalid JSON. syntax.Offset can
+// point past it, to the end of its character or of its escape sequence.
 func offendingByte(text []byte, syntax *json.SyntaxError) int {
 	at := min(int(syntax.Offset), len(text)-1)
 	for !beginsJSON(text[:at]) {

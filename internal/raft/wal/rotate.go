@@ -102,7 +102,6 @@ func (l *Log) nextGeneration() uint32 {
 // takeSpare returns a spare segment that is open, or nil.
 func (l *Log) takeSpare() *segment {
 	for i, spare := range slices.Backward(l.spares) {
-
 		err := l.dir.open(spare)
 		if err == nil {
 			// It will be overwritten, so a crash must not bring back its name as a segment.
