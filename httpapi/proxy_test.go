@@ -196,6 +196,7 @@ func TestProxy(t *testing.T) {
 		t.Errorf("CONNECT: %+v", a)
 	}
 
+	w = dial(t, addr, "") // a refused CONNECT ends its connection
 	fmt.Fprintf(w, "GET /api7/x HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQAAP__\r\n\r\n")
 	if a := w.receive(); a.code != 200 {
 		t.Errorf("an upgrade to HTTP/2: %+v", a)
