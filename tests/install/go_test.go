@@ -142,6 +142,7 @@ func buildBesideHashiCorp(t *testing.T, env []string, modules ...string) {
 	for _, m := range modules {
 		user.run("go", "get", m)
 	}
+	user.run("go", "mod", "tidy")
 	user.run("go", "run", ".")
 
 	if graph := user.run("go", "mod", "graph"); strings.Contains(graph, "honnef.co/go/tools") {
