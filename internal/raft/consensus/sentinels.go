@@ -9,7 +9,7 @@ import (
 )
 
 // checkSentinels keeps a voter's sentinels to all other nodes (S12). Once a second it notes the nodes
-// whose crash it would not detect. It is called on each tick.
+// whose crash it would not detect. It is called on each tick, and when this node gets a vote.
 func (m *member) checkSentinels() {
 	survey := m.tick%retryTicks == 0
 	if survey {
