@@ -52,9 +52,9 @@ func TestSockets(t *testing.T) {
 		t.Skip("libzmq needs cgo")
 	}
 	smoke.Run(t, []string{"-quick", "-systems", "kith,binary,libzmq", "-only", "^(DEALER requests c=64|encrypted SUB)"}, []string{
-		`DEALER requests c=64 vs binary: kith \d+/s binary \d+/s ratio`,
-		`encrypted SUB publications 1 to 8 vs binary: kith \d+/s binary \d+/s ratio`,
-		`encrypted SUB publications 1 to 8 vs libzmq: kith \d+/s libzmq \d+/s ratio`,
+		`DEALER requests c=64 vs binary: kith \d+/s binary \d+/s ratio \d+\.\d`,
+		`encrypted SUB publications 1 to 8 vs binary: kith \d+/s binary \d+/s ratio \d+\.\d`,
+		`encrypted SUB publications 1 to 8 vs libzmq: kith \d+/s libzmq \d+/s ratio \d+\.\d`,
 	})
 }
 
