@@ -164,7 +164,7 @@ func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) 
 			return fmt.Errorf("%s is not exported, so JSON would lose it: export it, or mark it with `json:\"-\"`", path)
 		}
 		if strings.ContainsAny(name, "\"'`\\") {
-			return fmt.Errorf("%s has a quote or a backslash in its JSON name, which JSON would change", path)
+			return fmt.Errorf("%s has a quote or a backslash in its JSON name, which JSON would change: remove the name from its tag", path)
 		}
 		if inline {
 			name = "embedded " + use.String()
