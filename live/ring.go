@@ -36,10 +36,11 @@ func newEntries(revision kv.Revision, records []record) []*entry {
 	entries := make([]*entry, len(records))
 	for i, r := range records {
 		e := &entry{
-			revision: revision, remaining: uint16(len(records) - 1 - i),
-			kind:    r.kind,
-			topics:  r.Topics,
-			arrived: now,
+			revision:  revision,
+			remaining: uint16(len(records) - 1 - i),
+			kind:      r.kind,
+			topics:    r.Topics,
+			arrived:   now,
 		}
 		if r.kind == eventRecord {
 			e.frame = newFrame(r.Name, r.Data, e.position)

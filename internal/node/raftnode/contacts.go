@@ -117,8 +117,9 @@ func (n *Node) Heard(hello link.Hello) {
 // cluster that expects this node.
 func eventOf(hello link.Hello) (bootstrap.Event, bool) {
 	event := bootstrap.Event{
-		Kind: bootstrap.MemberProbed,
-		Name: hello.Name, Addr: hello.Addr.String(),
+		Kind:      bootstrap.MemberProbed,
+		Name:      hello.Name,
+		Addr:      hello.Addr.String(),
 		ClusterID: hello.ClusterID,
 	}
 
@@ -139,7 +140,8 @@ func eventOf(hello link.Hello) (bootstrap.Event, bool) {
 func (n *Node) greeted(hello link.Hello) {
 	n.bootstrap.Hear(bootstrap.Event{
 		Kind: bootstrap.Greeted,
-		Name: hello.Name, Addr: hello.Addr.String(),
+		Name: hello.Name,
+		Addr: hello.Addr.String(),
 	})
 }
 

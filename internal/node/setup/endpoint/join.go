@@ -21,7 +21,11 @@ import (
 func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run locate.Run) (*peers.Peers, error) {
 	name := cmp.Or(c.Name, c.Host.Name)
 	r := request{
-		PID: c.PID, Port: port, KeepPort: c.KeepPort, Addresses: c.Host.Addresses, Advertise: c.JoinHost(),
+		PID:          c.PID,
+		Port:         port,
+		KeepPort:     c.KeepPort,
+		Addresses:    c.Host.Addresses,
+		Advertise:    c.JoinHost(),
 		name:         name,
 		key:          c.Key,
 		patience:     joinTimeout,
