@@ -522,7 +522,7 @@ func TestNodeStops(t *testing.T) {
 
 		var working sync.WaitGroup
 		bravo.Handle("slow", func(context.Context, transport.Message) (transport.Message, error) {
-			time.Sleep(3 * time.Second)
+			time.Sleep(2 * time.Second) // ends during the stop, before its DrainTimeout is over
 			return transport.Message{}, nil
 		})
 		working.Go(func() {
