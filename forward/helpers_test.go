@@ -152,7 +152,7 @@ func (s *site) work(name string, fn func(context.Context) error) (stop func()) {
 	s.wg.Go(func() {
 		if s.shards {
 			node.Shards("site", 1).Run(ctx, func(ctx context.Context, _ *shard.Shard) error { return fn(ctx) })
-		} else if node.Group("site").Lead(ctx, 1, fn) == nil && ctx.Err() == nil {
+		} else if node.Group("site").Lead(ctx, 1, fn) == nil && ctx.Err() == nil && s.ctx.Err() == nil { // s.ctx ends first
 			s.t.Error("Lead has returned as if its work were done")
 		}
 	})
