@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -176,6 +177,40 @@ func (l *localAgent) withoutLeaving(list, file *peers.Peers) *peers.Peers {
 	for _, f := range slices.Concat(l.status.Findings, l.status.Notices) {
 		if _, err := file.Get(f.Subject); err != nil && health.IsRemoval(f) {
 			_ = list.Remove(f.Subject) // the edit may have removed it
+		}
+	}
+	return list
+}
+
+// moved returns, by name, the control addresses of the nodes that run elsewhere than the cluster's
+// list says. It omits the nodes whose entries differ before and after an edit of that list.
+func (l *localAgent) moved(ctx context.Context, before, after *peers.Peers) (map[string]string, error) {
+	nodes, err := l.client.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	moved := make(map[string]string)
+	for _, n := range nodes.Nodes {
+		alive := n.Status == membership.StatusAlive.String()
+		if p, err := before.Get(n.Name); err == nil && alive && p.ControlEndpoint() != n.Address {
+			moved[n.Name] = n.Address
+		}
+	}
+	for _, change := range before.Diff(after).Changed {
+		delete(moved, change.New.Name)
+	}
+	return moved, nil
+}
+
+// withMoves returns list with the file's entries for the nodes that have moved to them. The cluster
+// follows a move some seconds after the node is ready, and its former entry would undo the move.
+func withMoves(list, file *peers.Peers, moved map[string]string) *peers.Peers {
+	list = list.Clone()
+	for i, p := range list.Peers {
+		address, ok := moved[p.Name]
+		if own, err := file.Get(p.Name); ok && err == nil && own.ControlEndpoint() == address {
+			list.Peers[i] = own
 		}
 	}
 	return list

@@ -272,8 +272,12 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	if agent.uses(path) {
 		switch before, after, err = agent.try(ctx, edit); {
 		case err == nil && before != nil:
+			moved, err := agent.moved(ctx, before, after)
+			if err != nil {
+				return err
+			}
 			inFile = func(list *peers.Peers) error {
-				*list = *peerlist.Rewrite(list, agent.withoutLeaving(after, list))
+				*list = *peerlist.Rewrite(list, withMoves(agent.withoutLeaving(after, list), list, moved))
 				return nil
 			}
 		case err != nil && !errors.Is(err, peers.ErrNotFound) && !ef.force:
