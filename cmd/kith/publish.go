@@ -71,7 +71,7 @@ subscription, it prints a line on standard error; it may miss messages before th
 		switch {
 		case exact:
 			subscribe = c.SubscribeExact
-		case f.Changed("prefix"):
+		case f.Changed("prefix"), f.Changed("exact"): // --exact=false, as in the HTTP API
 			subscribe = c.SubscribePrefix
 		}
 
