@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // addBuiltinCommands adds cobra's commands help and completion. It changes both to reject the name
@@ -26,6 +27,24 @@ func addBuiltinCommands(root *cobra.Command) {
 	completion, _, _ := root.Find([]string{"completion"})
 	completion.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	flagsFirst(completion)
+}
+
+// plainSwitches makes the help of all commands show switches as showPlainly does.
+func plainSwitches(root *cobra.Command) {
+	usage := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		cmd.LocalFlags().VisitAll(showPlainly)
+		cmd.InheritedFlags().VisitAll(showPlainly)
+		return usage(cmd)
+	})
+}
+
+// showPlainly makes the help print a switch as "--json", not "--json[=true|false]". It hides the
+// method IsBoolFlag, by which pflag decides that.
+func showPlainly(f *pflag.Flag) {
+	if f.Value.Type() == "bool" {
+		f.Value = struct{ pflag.Value }{f.Value}
+	}
 }
 
 func exitCodesTopic() *cobra.Command {

@@ -150,6 +150,8 @@ func (p *page) prose(text string) {
 
 // flag adds a flag with the words that --help has for it, which include its default.
 func (p *page) flag(f *pflag.Flag) {
+	showPlainly(f)
+
 	var alone pflag.FlagSet
 	alone.AddFlag(f)
 	syntax, usage, shown := strings.Cut(strings.TrimSpace(alone.FlagUsages()), "  ")

@@ -76,3 +76,19 @@ func TestManualKeepsText(t *testing.T) {
 		t.Errorf("the page has a hidden flag:\n%s", out)
 	}
 }
+
+// pflag 1.1 prints "[=true|false]" after each flag that takes no value.
+func TestHelpShowsSwitchesPlainly(t *testing.T) {
+	dir := t.TempDir()
+	cli(t, "help", "--man", dir).want(t, exitOK)
+	page, err := os.ReadFile(filepath.Join(dir, "man1", "kith-add.1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, text := range []string{string(page), cli(t, "help", "add").out, cli(t, "add", "--help").out, cli(t, "--help").out} {
+		if !strings.Contains(text, "json") || strings.Contains(text, "true|false") || strings.Contains(text, "default false") {
+			t.Errorf("want --json and the other switches without a value:\n%s", text)
+		}
+	}
+}
