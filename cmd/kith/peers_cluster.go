@@ -50,7 +50,8 @@ type localAgent struct {
 }
 
 // localAgent looks for the agent. Unless the user names one, it prefers a node that uses the peers
-// file at path. It fails only for a wrong command line, and for an agent that a flag names.
+// file at path. It fails for a wrong command line, and if the agent that an edit is meant for does
+// not answer: one that a flag names, or a running node that uses the file or may need none.
 func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) {
 	address, err := a.agentAddressFor(path)
 	if errors.Is(err, errSeveralNodes) && (path != "" || !slices.ContainsFunc(a.ownNodes(), ownNode.runs)) {
@@ -64,8 +65,8 @@ func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) 
 		return nil, err
 	}
 
-	named := a.api != "" || a.node != "" // then the user means this one, however long it takes
-	if !named {
+	meant := a.api != "" || a.node != "" || (path == "" || sameFile(path, address.own.Peers)) && address.own.runs()
+	if !meant {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, agentTimeout)
 		defer cancel()
@@ -74,7 +75,7 @@ func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) 
 	status, err := c.Status(ctx)
 	if err != nil {
 		c.Close()
-		if named {
+		if meant {
 			return nil, err
 		}
 		return nil, nil
@@ -128,7 +129,7 @@ func (a *app) meansCluster(agent *localAgent, path string) bool {
 	case agent.uses(path):
 		return false
 	}
-	return path == "" && (a.namesAgent() || agent.status.PeersPath == "")
+	return path == "" && (a.namesAgent() || agent.status.PeersPath == "" || agent.status.Sync != nil)
 }
 
 // whoApplies returns a note on when a file edit takes effect, for an edit that no agent has

@@ -55,7 +55,7 @@ the cluster follows when most voters have the file. A list with faults is refuse
 
 With --api or --node and without --file, it edits the list of that node's cluster, and
 needs no file. Otherwise it edits the file that a node would use. If there is none, it
-edits the list of the cluster of $KITH_API, or of a node here that has joined with --join.
+edits the list of the cluster of $KITH_API, or of a node here that has a URL or --join.
 Without such a node it creates peers.json in the working directory (or $PEERS_PATH).
 
 Without --pid the peer gets the next number after the largest. A host name given as --ip
@@ -188,7 +188,7 @@ func (a *app) peersRemoveCommand() *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "remove a peer from the list of the cluster",
 		Long: `Removes a peer from the peers file, which is replaced atomically, and from the list of
-the whole cluster, if an agent on this machine uses the file or has joined without one.
+the whole cluster, if an agent on this machine uses the file, or has a URL or --join.
 With --api or --node and without --file, it edits the list of that node's cluster, and
 needs no file. The node of that peer first gets up to 15 s to hand over its shards and
 locks. Then it takes part no more: stop it afterwards.

@@ -1,50 +1,90 @@
 package main
 
 import (
+	"errors"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
-// An operator's shell has only the state directory of a service. Edits say where its list is.
-func TestEditBesideServiceNamesItsList(t *testing.T) {
-	long.Test(t)
-	for _, source := range []string{"file", "server"} {
-		t.Run(source, func(t *testing.T) {
-			dir := t.TempDir()
-			file, state := writePeers(t, t.TempDir(), "alpha"), filepath.Join(dir, ".state")
-			setting, want := "PEERS_PATH="+file, "repeat the command with --file"
-			if source == "server" {
-				server := httptest.NewServer(http.FileServer(http.Dir(filepath.Dir(file))))
-				defer server.Close()
-				setting, want = "PEERS_SYNC_URL="+server.URL+"/peers.json", "from the server "+server.URL
-			}
-			launchWith(t, dir, func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, setting) },
-				"agent", "--json", "--name", "alpha", "--http", "127.0.0.1:0").ready(t)
+// startService starts the agent alpha with this setting, and returns a function that runs commands
+// as an operator does: in an empty directory, and with only the service's state directory.
+func startService(t *testing.T, setting string) (agent *program, run func(command string) result) {
+	dir := t.TempDir()
+	agent = launchWith(t, dir, func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, setting) },
+		"agent", "--json", "--name", "alpha", "--http", "127.0.0.1:0")
+	agent.ready(t)
 
-			workdir(t, "")
-			for _, step := range []struct {
-				command string
-				fails   bool
-			}{
-				{"peers remove alpha", true},
-				{"peers replace alpha --ip 127.0.0.1 --port 6000", true},
-				{"peers add delta --ip 127.0.0.1 --port 6000", false}, // creates a file
-				{"peers add echo --ip 127.0.0.1 --port 6001", false},
-				{"peers remove alpha", true},
-			} {
-				r := cliWith(t, "", map[string]string{"STATE_DIRECTORY": state}, strings.Fields(step.command)...)
-				if text := r.out + r.err; (r.code != exitOK) != step.fails || !strings.Contains(text, want) || strings.Contains(text, "make one") {
-					t.Errorf("%s: code %d, want %q in\n%s", step.command, r.code, want, text)
-				}
-			}
-		})
+	workdir(t, "")
+	return agent, func(command string) result {
+		return cliWith(t, "", map[string]string{"STATE_DIRECTORY": filepath.Join(dir, ".state")}, strings.Fields(command)...)
 	}
+}
+
+func TestEditBesideServiceNamesItsFile(t *testing.T) {
+	long.Test(t)
+	_, run := startService(t, "PEERS_PATH="+writePeers(t, t.TempDir(), "alpha"))
+
+	const want = "repeat the command with --file"
+	for _, step := range []struct {
+		command string
+		fails   bool
+	}{
+		{"peers remove alpha", true},
+		{"peers replace alpha --ip 127.0.0.1 --port 6000", true},
+		{"peers add delta --ip 127.0.0.1 --port 6000", false}, // creates a file
+		{"peers add echo --ip 127.0.0.1 --port 6001", false},
+		{"peers remove alpha", true},
+	} {
+		r := run(step.command)
+		if text := r.out + r.err; (r.code != exitOK) != step.fails || !strings.Contains(text, want) || strings.Contains(text, "make one") {
+			t.Errorf("%s: code %d, want %q in\n%s", step.command, r.code, want, text)
+		}
+	}
+}
+
+// A machine with a URL has no file to edit, and kith status advises these commands there.
+func TestEditBesideServerChangesCluster(t *testing.T) {
+	long.Test(t)
+	lists := t.TempDir()
+	writePeers(t, lists, "alpha")
+	server := httptest.NewServer(http.FileServer(http.Dir(lists)))
+	defer server.Close()
+	_, run := startService(t, "PEERS_SYNC_URL="+server.URL+"/peers.json")
+	run("set motd hello").want(t, exitOK)
+
+	run("peers add delta --ip 127.0.0.1 --port 6000").want(t, exitOK, "will have 2 peers", "make the same change at "+server.URL)
+	run("peers remove delta").want(t, exitOK, "will have 1 peer,")
+	if _, err := os.Stat("peers.json"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the commands have created a file: %v", err)
+	}
+
+	t.Log("a file that the search finds may be meant instead")
+	writePeers(t, ".", "alpha")
+	run("peers add delta --ip 127.0.0.1 --port 6000").want(t, exitOK, "wrote", "from the server "+server.URL, "add --node alpha")
+}
+
+// An edit of the file alone would report success, and change nothing in the cluster.
+func TestEditWaitsForSlowNode(t *testing.T) {
+	long.Test(t)
+	needSignals(t)
+	file := writePeers(t, t.TempDir(), "alpha")
+	agent, run := startService(t, "PEERS_PATH="+file)
+	run("set motd hello").want(t, exitOK)
+
+	if err := agent.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	defer time.AfterFunc(agentTimeout+time.Second, func() { agent.Resume() }).Stop()
+	run("peers add delta --ip 127.0.0.1 --port 6000 --file "+file).want(t, exitOK, "will have 2 peers")
 }
 
 func TestEditBesideStoppedServiceNamesItsList(t *testing.T) {
