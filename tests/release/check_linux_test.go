@@ -110,7 +110,7 @@ func TestCarryOver(t *testing.T) {
 
 	r.write("bin/on-mutations", "false")
 	r.run(1, "export CARRY='test-* seeds-* models'; "+check, "ci passed on "+second)
-	r.prints(steps, "build-all ci compare-pins tidy mixed-fleets mixed-nodes REST=1 mutations vulncheck")
+	r.prints(steps, "build-all ci compare-pins tidy mixed-fleets mixed-nodes REST=1 mixed-scenario mutations vulncheck")
 	r.run(2, "CARRY=mutations .ci/release", "cannot carry over mutations")
 
 	t.Log("the decision holds for this code, and for no later fix")

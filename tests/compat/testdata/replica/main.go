@@ -1,5 +1,6 @@
 // Command replica is a service with an empty Config that hands out numbers. An interrupt ends its
 // work, and at SIGTERM it also leaves. With arguments, it is the server of a peers list instead.
+// CLIENT in the file's name stands for the IP address that asks.
 //
 //	replica
 //	replica ADDRESS FILE APIKEY
@@ -10,10 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -75,7 +78,8 @@ func serveList(address, file, apiKey string) error {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		http.ServeFile(w, r, file)
+		client, _, _ := net.SplitHostPort(r.RemoteAddr)
+		http.ServeFile(w, r, strings.ReplaceAll(file, "CLIENT", client))
 	}))
 }
 
