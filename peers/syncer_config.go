@@ -21,8 +21,8 @@ type SyncerConfig struct {
 
 	// Interval is the time between two requests, give or take a tenth. After a failure, the first
 	// retry comes after an eighth of the interval. The delay doubles with each further failure, up to
-	// four intervals. A retry also waits for the server's Retry-After, up to an hour. 0 means one
-	// minute.
+	// the interval, give or take a quarter. A retry also waits for the server's Retry-After, up to an
+	// hour. 0 means one minute.
 	Interval time.Duration
 
 	// Path is the peers file, where the last good list is kept. FallbackDir is the directory for a file peers.json

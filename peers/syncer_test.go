@@ -460,9 +460,8 @@ func TestRetryDelay(t *testing.T) {
 		{1, 5625 * time.Millisecond, 9375 * time.Millisecond},
 		{2, 11250 * time.Millisecond, 18750 * time.Millisecond},
 		{4, 45 * s, 75 * s},
-		{6, 180 * s, 300 * s},
-		{7, 180 * s, 300 * s},
-		{1 << 30, 180 * s, 300 * s},
+		{5, 45 * s, 75 * s},
+		{1 << 30, 45 * s, 75 * s},
 	} {
 		if low, high := retryDelay(time.Minute, test.failures, 0), retryDelay(time.Minute, test.failures, 1); low != test.shortest || high != test.longest {
 			t.Errorf("after %d failures the delay is %v to %v, want %v to %v", test.failures, low, high, test.shortest, test.longest)
