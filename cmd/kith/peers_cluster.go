@@ -9,13 +9,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/node/health"
-	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -65,7 +66,9 @@ func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) 
 		return nil, err
 	}
 
-	meant := a.api != "" || a.node != "" || (path == "" || sameFile(path, address.own.Peers)) && address.own.runs()
+	meant := a.api != "" || a.node != "" || slices.ContainsFunc(a.ownNodes(), func(node ownNode) bool {
+		return (path == "" || sameFile(path, node.Peers)) && node.runs()
+	})
 	if !meant {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, agentTimeout)
@@ -152,11 +155,46 @@ func (a *app) whoApplies(path string) string {
 		phrase.List(names), either(len(names) == 1, "uses", "use"))
 }
 
+const (
+	// countTimeout is how long an edit waits for the cluster to follow earlier changes of the file. A
+	// count takes seconds if the former address of a moved node is silent.
+	countTimeout = 10 * time.Second
+	countPause   = 100 * time.Millisecond
+)
+
+// awaitCount waits up to countTimeout until the agent's cluster agrees with the file. An edit writes
+// the cluster's list to the file, and would otherwise undo a change that is about to apply.
+func (a *app) awaitCount(ctx context.Context, agent *localAgent, path string) error {
+	note := sync.OnceFunc(func() { a.note("%s differs from the cluster's list: waiting up to %v for the cluster to follow", path, countTimeout) })
+
+	for deadline := time.Now().Add(countTimeout); agent.hasLeader() && time.Now().Before(deadline); {
+		agreed, err := agent.client.AgreedPeers(ctx)
+		if err != nil {
+			return err
+		}
+		// editFile reports a file that cannot be read.
+		if file, err := peers.LoadFrom(path); err != nil || agent.withoutLeaving(agreed.List, file).Diff(file).Empty() {
+			return nil
+		}
+
+		note()
+		wakeup.Sleep(ctx, countPause)
+		if agent.status, err = agent.client.Status(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *localAgent) hasLeader() bool {
+	return l.status.Consensus != nil && l.status.Consensus.Leader != ""
+}
+
 // try makes an edit on a copy of the cluster's list, and returns the list before and after it, or why
 // the cluster does not allow it. Without a leader it only checks the edit, and returns no lists.
 func (l *localAgent) try(ctx context.Context, edit func(*peers.Peers) error) (before, after *peers.Peers, err error) {
-	read, hasLeader := l.client.Peers, l.status.Consensus != nil && l.status.Consensus.Leader != ""
-	if hasLeader {
+	read := l.client.Peers
+	if l.hasLeader() {
 		read = l.client.AgreedPeers
 	}
 	list, err := read(ctx)
@@ -165,7 +203,7 @@ func (l *localAgent) try(ctx context.Context, edit func(*peers.Peers) error) (be
 	}
 
 	after = list.List.Clone()
-	if err := cmp.Or(edit(after), after.Validate()); err != nil || !hasLeader {
+	if err := cmp.Or(edit(after), after.Validate()); err != nil || !l.hasLeader() {
 		return nil, nil, err
 	}
 	return list.List, after, nil
@@ -183,46 +221,12 @@ func (l *localAgent) withoutLeaving(list, file *peers.Peers) *peers.Peers {
 	return list
 }
 
-// moved returns, by name, the control addresses of the nodes that run elsewhere than the cluster's
-// list says. It omits the nodes whose entries differ before and after an edit of that list.
-func (l *localAgent) moved(ctx context.Context, before, after *peers.Peers) (map[string]string, error) {
-	nodes, err := l.client.Nodes(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	moved := make(map[string]string)
-	for _, n := range nodes.Nodes {
-		alive := n.Status == membership.StatusAlive.String()
-		if p, err := before.Get(n.Name); err == nil && alive && p.ControlEndpoint() != n.Address {
-			moved[n.Name] = n.Address
-		}
-	}
-	for _, change := range before.Diff(after).Changed {
-		delete(moved, change.New.Name)
-	}
-	return moved, nil
-}
-
-// withMoves returns list with the file's entries for the nodes that have moved to them. The cluster
-// follows a move some seconds after the node is ready, and its former entry would undo the move.
-func withMoves(list, file *peers.Peers, moved map[string]string) *peers.Peers {
-	list = list.Clone()
-	for i, p := range list.Peers {
-		address, ok := moved[p.Name]
-		if own, err := file.Get(p.Name); ok && err == nil && own.ControlEndpoint() == address {
-			list.Peers[i] = own
-		}
-	}
-	return list
-}
-
 // removalTimeout is the time for an edit that removes a peer, whose node first hands over its work.
 const removalTimeout = 25 * time.Second
 
 // editContext returns the context for one edit of the cluster's list.
 func (l *localAgent) editContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if c := l.status.Consensus; c == nil || c.Leader == "" { // no work moves, so the usual time is enough
+	if !l.hasLeader() { // no work moves, so the usual time is enough
 		return context.WithCancel(ctx)
 	}
 	return context.WithTimeout(ctx, removalTimeout)

@@ -188,10 +188,9 @@ func (a *app) peersRemoveCommand() *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "remove a peer from the list of the cluster",
 		Long: `Removes a peer from the peers file, which is replaced atomically, and from the list of
-the whole cluster, if an agent on this machine uses the file, or has a URL or --join.
-With --api or --node and without --file, it edits the list of that node's cluster, and
-needs no file. The node of that peer first gets up to 15 s to hand over its shards and
-locks. Then it takes part no more: stop it afterwards.
+the whole cluster, if an agent on this machine uses the file. It chooses between the file
+and the cluster as kith peers add does. The node of that peer first gets up to 15 s to
+hand over its shards and locks. Then it takes part no more: stop it afterwards.
 
 A list with faults is refused, unless --force is given. The last peer cannot be removed,
 because an empty list is a fault.`,
@@ -270,14 +269,13 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	// The file may be outdated, and is about to be copied. So it gets the cluster's list with the edit.
 	inFile, before, after := edit, (*peers.Peers)(nil), (*peers.Peers)(nil)
 	if agent.uses(path) {
+		if err := a.awaitCount(ctx, agent, path); err != nil {
+			return fmt.Errorf("%w; nothing was written", err)
+		}
 		switch before, after, err = agent.try(ctx, edit); {
 		case err == nil && before != nil:
-			moved, err := agent.moved(ctx, before, after)
-			if err != nil {
-				return err
-			}
 			inFile = func(list *peers.Peers) error {
-				*list = *peerlist.Rewrite(list, withMoves(agent.withoutLeaving(after, list), list, moved))
+				*list = *peerlist.Rewrite(list, agent.withoutLeaving(after, list))
 				return nil
 			}
 		case err != nil && !errors.Is(err, peers.ErrNotFound) && !ef.force:

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
@@ -15,23 +16,30 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
-// startService starts the agent alpha with this setting, and returns a function that runs commands
-// as an operator does: in an empty directory, and with only the service's state directory.
-func startService(t *testing.T, setting string) (agent *program, run func(command string) result) {
+// systemService is the agent alpha, with the shell of its operator. That shell is in an empty
+// directory, and knows only the service's state directory.
+type systemService struct {
+	*program
+	api string
+	env map[string]string
+}
+
+func startService(t *testing.T, setting string) systemService {
 	dir := t.TempDir()
-	agent = launchWith(t, dir, func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, setting) },
+	agent := launchWith(t, dir, func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, setting) },
 		"agent", "--json", "--name", "alpha", "--http", "127.0.0.1:0")
-	agent.ready(t)
 
 	workdir(t, "")
-	return agent, func(command string) result {
-		return cliWith(t, "", map[string]string{"STATE_DIRECTORY": filepath.Join(dir, ".state")}, strings.Fields(command)...)
-	}
+	return systemService{agent, agent.ready(t).HTTP, map[string]string{"STATE_DIRECTORY": filepath.Join(dir, ".state")}}
+}
+
+func (s systemService) run(t *testing.T, command string, args ...string) result {
+	return cliWith(t, "", s.env, append(strings.Fields(command), args...)...)
 }
 
 func TestEditBesideServiceNamesItsFile(t *testing.T) {
 	long.Test(t)
-	_, run := startService(t, "PEERS_PATH="+writePeers(t, t.TempDir(), "alpha"))
+	s := startService(t, "PEERS_PATH="+writePeers(t, t.TempDir(), "alpha"))
 
 	const want = "repeat the command with --file"
 	for _, step := range []struct {
@@ -44,7 +52,7 @@ func TestEditBesideServiceNamesItsFile(t *testing.T) {
 		{"peers add echo --ip 127.0.0.1 --port 6001", false},
 		{"peers remove alpha", true},
 	} {
-		r := run(step.command)
+		r := s.run(t, step.command)
 		if text := r.out + r.err; (r.code != exitOK) != step.fails || !strings.Contains(text, want) || strings.Contains(text, "make one") {
 			t.Errorf("%s: code %d, want %q in\n%s", step.command, r.code, want, text)
 		}
@@ -58,18 +66,18 @@ func TestEditBesideServerChangesCluster(t *testing.T) {
 	writePeers(t, lists, "alpha")
 	server := httptest.NewServer(http.FileServer(http.Dir(lists)))
 	defer server.Close()
-	_, run := startService(t, "PEERS_SYNC_URL="+server.URL+"/peers.json")
-	run("set motd hello").want(t, exitOK)
+	s := startService(t, "PEERS_SYNC_URL="+server.URL+"/peers.json")
+	s.run(t, "set motd hello").want(t, exitOK)
 
-	run("peers add delta --ip 127.0.0.1 --port 6000").want(t, exitOK, "will have 2 peers", "make the same change at "+server.URL)
-	run("peers remove delta").want(t, exitOK, "will have 1 peer,")
+	s.run(t, "peers add delta --ip 127.0.0.1 --port 6000").want(t, exitOK, "will have 2 peers", "make the same change at "+server.URL)
+	s.run(t, "peers remove delta").want(t, exitOK, "will have 1 peer,")
 	if _, err := os.Stat("peers.json"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the commands have created a file: %v", err)
 	}
 
 	t.Log("a file that the search finds may be meant instead")
 	writePeers(t, ".", "alpha")
-	run("peers add delta --ip 127.0.0.1 --port 6000").want(t, exitOK, "wrote", "from the server "+server.URL, "add --node alpha")
+	s.run(t, "peers add delta --ip 127.0.0.1 --port 6000").want(t, exitOK, "wrote", "from the server "+server.URL, "add --node alpha")
 }
 
 // An edit of the file alone would report success, and change nothing in the cluster.
@@ -77,14 +85,18 @@ func TestEditWaitsForSlowNode(t *testing.T) {
 	long.Test(t)
 	needSignals(t)
 	file := writePeers(t, t.TempDir(), "alpha")
-	agent, run := startService(t, "PEERS_PATH="+file)
-	run("set motd hello").want(t, exitOK)
+	s := startService(t, "PEERS_PATH="+file)
+	s.run(t, "set motd hello").want(t, exitOK)
 
-	if err := agent.Pause(); err != nil {
-		t.Fatal(err)
+	for i, api := range []string{"", s.api} {
+		s.env["KITH_API"] = api
+		if err := s.Pause(); err != nil {
+			t.Fatal(err)
+		}
+		defer time.AfterFunc(agentTimeout+time.Second, func() { s.Resume() }).Stop()
+
+		s.run(t, fmt.Sprintf("peers add new-%d --ip 127.0.0.1 --port 600%[1]d --file", i), file).want(t, exitOK, "the cluster will have")
 	}
-	defer time.AfterFunc(agentTimeout+time.Second, func() { agent.Resume() }).Stop()
-	run("peers add delta --ip 127.0.0.1 --port 6000 --file "+file).want(t, exitOK, "will have 2 peers")
 }
 
 func TestEditBesideStoppedServiceNamesItsList(t *testing.T) {

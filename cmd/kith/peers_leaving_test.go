@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kith-go/kith/kithtype"
@@ -11,7 +12,7 @@ import (
 func TestEditKeepsLeavingPeersOut(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode()
-	node.status.PeersPath = writePeers(t, t.TempDir(), "alpha", "bravo")
+	node.status.PeersPath = writePeers(t, t.TempDir())
 	node.status.Consensus = &kithtype.ConsensusStatus{Leader: "alpha"}
 	node.status.Notices = []kithtype.Finding{{Code: "peer-leaving", Subject: "delta"}, {Code: "peer-leaving", Subject: "echo"}}
 	node.status.Findings = []kithtype.Finding{{Code: "peer-removal-held", Subject: "foxtrot"}}
@@ -20,7 +21,13 @@ func TestEditKeepsLeavingPeersOut(t *testing.T) {
 	if node.agreed, err = peers.LoadFrom(writePeers(t, t.TempDir(), "alpha", "bravo", "charlie", "delta", "echo", "foxtrot")); err != nil {
 		t.Fatal(err)
 	}
-	cli(t, "peers", "remove", "delta", "--file", node.status.PeersPath, "--api", serveNode(t, node)).want(t, exitOK)
+	if err := (&peers.Peers{Peers: node.agreed.Sorted()[:3]}).Dump(node.status.PeersPath); err != nil {
+		t.Fatal(err)
+	}
+	r := cli(t, "peers", "remove", "delta", "--file", node.status.PeersPath, "--api", serveNode(t, node)).want(t, exitOK)
+	if strings.Contains(r.err, "waiting") {
+		t.Errorf("the command has waited for those removals: %s", r.err)
+	}
 
 	file, err := peers.LoadFrom(node.status.PeersPath)
 	if err != nil {

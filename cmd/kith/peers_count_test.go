@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/peers"
+)
+
+// countingNode has a cluster that takes the list counted after it has been asked three times.
+type countingNode struct {
+	*fakeNode
+	counted *peers.Peers
+	asked   atomic.Int32
+}
+
+func (n *countingNode) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
+	if n.asked.Add(1) == 4 {
+		n.agreed = n.counted
+	}
+	return n.fakeNode.EditPeers(ctx, edit)
+}
+
+// addBesideChange changes a node's file, and adds delta with the command. follows says whether the
+// cluster is about to take that change. It returns how the file then differs from the cluster's first list.
+func addBesideChange(t *testing.T, change func(*peers.Peers), follows bool) peers.Diff {
+	node := &countingNode{fakeNode: newFakeNode()}
+	node.status.PeersPath = writePeers(t, t.TempDir())
+	node.status.Consensus = &kithtype.ConsensusStatus{Leader: "alpha"}
+	node.agreed, node.counted = node.list.Clone(), node.list.Clone()
+
+	file := node.list.Clone()
+	change(file)
+	if err := file.Dump(node.status.PeersPath); err != nil {
+		t.Fatal(err)
+	}
+	if follows {
+		node.counted = file
+	}
+
+	cli(t, "peers", "add", "delta", "--pid", "4", "--ip", "127.0.0.9", "--port", "6004",
+		"--file", node.status.PeersPath, "--api", serveNode(t, node)).want(t, exitOK, "waiting up to 10s")
+
+	written, err := peers.LoadFrom(node.status.PeersPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := written.Remove("delta"); err != nil {
+		t.Fatal(err)
+	}
+	return node.list.Diff(written)
+}
+
+func moveBravo(list *peers.Peers) { list.Peers[1].IPAddr = "127.0.0.2" }
+
+// The cluster follows the files some seconds after they have changed. A command in that time must
+// not undo the change in its file, which is copied to all machines next.
+func TestEditKeepsChangeBeingCounted(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*peers.Peers){
+		"address":   moveBravo,
+		"host name": func(list *peers.Peers) { list.Peers[1].IPAddr, list.Peers[1].Domain = "", "bravo.example" },
+		"removal":   func(list *peers.Peers) { list.Peers = list.Peers[:1] },
+		"addition": func(list *peers.Peers) {
+			list.Peers = append(list.Peers, &peers.Peer{PID: 3, Name: "charlie", IPAddr: "127.0.0.1", Port: 6003})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if addBesideChange(t, change, true).Empty() {
+				t.Error("the command has undone the change")
+			}
+		})
+	}
+}
+
+func TestEditUpdatesOutvotedFile(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	if diff := addBesideChange(t, moveBravo, false); !diff.Empty() {
+		t.Errorf("the file is still outdated: %+v", diff)
+	}
+}
