@@ -181,7 +181,9 @@ func TestTaggedModules(t *testing.T) {
 	clone.run("git", "clone", "--shared", repository, ".")
 	changelog := readFile(t, clone.dir, "CHANGELOG.md") + "\n## " + version + "\n\nThis release is commit " + clone.run("git", "rev-parse", "HEAD") + ".\n"
 	must(t, os.WriteFile(filepath.Join(clone.dir, "CHANGELOG.md"), []byte(changelog), 0o644))
-	clone.run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--all", "--message=a release")
+	clone.run("git", "config", "user.name", "test") // make tags commits too
+	clone.run("git", "config", "user.email", "test@example.com")
+	clone.run("git", "commit", "--all", "--message=a release")
 	clone.run("make", "tags")
 	clone.run("git", "push", "--tags")
 
