@@ -103,5 +103,9 @@ func (s *scenario) checkEvents() {
 			events++
 		}
 	}
+	// The browser loads at first, after each restore, and while it moves between the releases.
+	if reloads > 20 {
+		s.t.Errorf("the browser has reloaded %d times", reloads)
+	}
 	s.t.Logf("%d events, %d reloads", events, reloads)
 }

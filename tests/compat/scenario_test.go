@@ -38,7 +38,7 @@ var slips = map[string]slip{
 // TestMixedScenario follows a service with an empty Config through its life, under load: an upgrade,
 // the way back, growth, removals, a replacement and restores. At each step after the upgrade, one
 // machine starts with a bad list. There are never two leaders, no acknowledged write is lost, and
-// kith doctor passes after each correction. It takes 20 minutes, ten of them for the feature level.
+// kith doctor passes after each correction. It takes 16 minutes, ten of them for the feature level.
 func TestMixedScenario(t *testing.T) {
 	buildPrevious(t)
 	buildMain(t, "ledger", filepath.Join(binDir, previousProgram+".source"), earlierLedger)
@@ -199,7 +199,7 @@ func (s *scenario) startWithSlip(name string) {
 	s.start(name, currentLedger)
 
 	if p := s.running[name]; p.EndsWithin(10 * time.Second) {
-		if p.ExitCode() != 1 || len(p.Stdout.Lines()) > 1 {
+		if p.ExitCode() != 1 || len(p.Stdout.Lines()) > 0 {
 			s.t.Fatalf("%s has ended with the code %d, or after some work: %s%s", name, p.ExitCode(), &p.Stdout, &p.Stderr)
 		}
 		s.t.Logf("%s does not start: %s", name, &p.Stderr)
