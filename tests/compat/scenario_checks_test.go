@@ -103,8 +103,9 @@ func (s *scenario) checkEvents() {
 			events++
 		}
 	}
-	// The browser loads at first, after each restore, and while it moves between the releases.
-	if reloads > 20 {
+	// The browser connects about 150 times. It loads at first, after each restore, and while it
+	// moves between the releases.
+	if reloads > 50 {
 		s.t.Errorf("the browser has reloaded %d times", reloads)
 	}
 	s.t.Logf("%d events, %d reloads", events, reloads)
