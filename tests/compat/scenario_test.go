@@ -285,10 +285,11 @@ func (s *scenario) awaitFeatureLevel(level int) {
 	s.awaitWrites(s.members...)
 }
 
-// awaitSlowly waits for a change that the cluster delays by up to ten minutes.
+// awaitSlowly waits for a change that the cluster delays by up to ten minutes. A new Raft leader
+// begins that time again.
 func (s *scenario) awaitSlowly(what string, ok func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(10*time.Minute + patience); !ok(); time.Sleep(2 * time.Second) {
+	for deadline := time.Now().Add(20*time.Minute + patience); !ok(); time.Sleep(2 * time.Second) {
 		if time.Now().After(deadline) {
 			s.t.Fatal("timed out waiting until", what)
 		}
