@@ -124,7 +124,7 @@ func loadTime(dir string) error {
 func resident(program, dir string) (kib int64, err error) {
 	cmd := exec.Command(program)
 	cmd.Dir = dir
-	cmd.Env = []string{"HOME=" + dir}
+	cmd.Env = []string{"HOME=" + dir, "KITH_STANDALONE=1"}
 	p, err := process.Launch(cmd)
 	if err != nil {
 		return 0, err
