@@ -165,7 +165,9 @@ const (
 // awaitCount waits up to countTimeout until the agent's cluster agrees with the file. An edit writes
 // the cluster's list to the file, and would otherwise undo a change that is about to apply.
 func (a *app) awaitCount(ctx context.Context, agent *localAgent, path string) error {
-	note := sync.OnceFunc(func() { a.note("%s differs from the cluster's list: waiting up to %v for the cluster to follow", path, countTimeout) })
+	note := sync.OnceFunc(func() {
+		a.note("%s differs from the cluster's list: waiting up to %v for the cluster to follow", path, countTimeout)
+	})
 
 	for deadline := time.Now().Add(countTimeout); agent.hasLeader() && time.Now().Before(deadline); {
 		agreed, err := agent.client.AgreedPeers(ctx)
