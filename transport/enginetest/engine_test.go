@@ -22,6 +22,7 @@ func runEngine(t *testing.T, newEngine constructor) {
 	}{
 		{"Sizes", sizes}, {"FlowControl", flowControl}, {"FullQueue", fullQueue}, {"Restart", restart}, {"Moved", moved},
 		{"CloseInFlight", closeInFlight}, {"AbandonedDials", abandonedDials}, {"RandomBytes", randomBytes},
+		{"OldVersions", oldVersions},
 	}
 	for mode, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		for _, test := range tests {
@@ -122,6 +123,22 @@ func randomBytes(t *testing.T, newEngine constructor, key option) {
 	connect(alpha, bravo)
 	alpha.To(bravo).Put("still", "here")
 	bravo.From(alpha).Expect("still", "here")
+}
+
+// oldVersions: a node disconnects clients that speak ZMTP 1.0 or 2.0. Nearly any text is a valid start of 1.0.
+func oldVersions(t *testing.T, newEngine constructor, key option) {
+	n := newEngine.Start(t, "alpha", 1, key)
+	for name, text := range map[string]string{
+		"1.0":             "\x01\x00\x0a\x00a message",
+		"1.0, long form":  "\xff\x00\x00\x00\x00\x00\x00\x00\x01\x00",
+		"1.0, versioned":  "\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f\x00\x05\x01\x00",
+		"2.0":             "\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f\x01\x05\x00\x00",
+		"an HTTP request": "GET / HTTP/1.1\r\nHost: alpha\r\nUser-Agent: a health check\r\nAccept: */*\r\n\r\n",
+	} {
+		if !closedByNode(n.Visit(text), 20*time.Second) {
+			t.Errorf("%s: the connection stays open", name)
+		}
+	}
 }
 
 // wrongAddress: another peer answers at a peer's endpoint, or none.

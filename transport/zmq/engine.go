@@ -166,12 +166,14 @@ func configure(z *libzmq.Socket) error {
 	)
 }
 
+// configureRouter sets a ZAP domain also without a key, because libzmq then refuses ZMTP 1.0 and 2.0.
+// Otherwise it takes nearly any text for 1.0, and aborts the process if that arrives while the socket closes.
 func (e *Engine) configureRouter(z *libzmq.Socket) error {
-	err := z.SetRouterMandatory(1)
+	err := errors.Join(z.SetRouterMandatory(1), z.SetZapDomain(zapDomain))
 	if e.cfg.Key.IsZero() {
 		return err
 	}
-	return errors.Join(err, z.SetCurveServer(1), z.SetCurveSecretkey(e.cfg.Key.CurveServer().Secret), z.SetZapDomain(zapDomain))
+	return errors.Join(err, z.SetCurveServer(1), z.SetCurveSecretkey(e.cfg.Key.CurveServer().Secret))
 }
 
 func (e *Engine) configureDealer(z *libzmq.Socket) error {
