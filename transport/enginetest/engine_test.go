@@ -135,7 +135,7 @@ func oldVersions(t *testing.T, newEngine constructor, key option) {
 		"2.0":             "\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f\x01\x05\x00\x00",
 		"an HTTP request": "GET / HTTP/1.1\r\nHost: alpha\r\nUser-Agent: a health check\r\nAccept: */*\r\n\r\n",
 	} {
-		if !closedByNode(n.Visit(text), 20*time.Second) {
+		if !closedByNode(n.Visit(text), 4*time.Second) { // less than the limit of a handshake
 			t.Errorf("%s: the connection stays open", name)
 		}
 	}
