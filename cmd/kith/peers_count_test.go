@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 
@@ -83,4 +84,22 @@ func TestEditUpdatesOutvotedFile(t *testing.T) {
 	if diff := addBesideChange(t, moveBravo, false); !diff.Empty() {
 		t.Errorf("the file is still outdated: %+v", diff)
 	}
+}
+
+// outnumberedNode still names a leader, but has just lost its majority.
+type outnumberedNode struct{ *fakeNode }
+
+func (outnumberedNode) EditPeers(context.Context, func(*peers.Peers) error) error {
+	return errors.New("no majority")
+}
+
+func TestForcedEditNeedsNoMajority(t *testing.T) {
+	t.Parallel()
+	node := outnumberedNode{newFakeNode()}
+	node.status.PeersPath = writePeers(t, t.TempDir(), "alpha", "bravo")
+	node.status.Consensus = &kithtype.ConsensusStatus{Leader: "alpha"}
+	remove := []string{"peers", "remove", "bravo", "--file", node.status.PeersPath, "--api", serveNode(t, node)}
+
+	cli(t, remove...).want(t, exitUnknown, "no majority", "nothing was written")
+	cli(t, append(remove, "--force")...).want(t, exitUnhealthy, "wrote", "has not applied this yet")
 }

@@ -269,7 +269,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	// The file may be outdated, and is about to be copied. So it gets the cluster's list with the edit.
 	inFile, before, after := edit, (*peers.Peers)(nil), (*peers.Peers)(nil)
 	if agent.uses(path) {
-		if err := a.awaitCount(ctx, agent, path); err != nil {
+		if err := a.awaitCount(ctx, agent, path); err != nil && !ef.force {
 			return fmt.Errorf("%w; nothing was written", err)
 		}
 		switch before, after, err = agent.try(ctx, edit); {

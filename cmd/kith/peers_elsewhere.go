@@ -16,7 +16,7 @@ func listElsewhere(agent *localAgent, local locate.Local) string {
 	case agent.uses(local.File.Path):
 		return ""
 	case agent != nil && agent.status.Sync != nil:
-		return fmt.Sprintf("%s takes its list from the server %s: edit the list there; to change its cluster at once, add --node %[1]s",
+		return fmt.Sprintf("%s takes its list from the server %s: edit the list there; to change its cluster at once, add --node %[1]s or --api ADDRESS",
 			agent.status.Name, agent.status.Sync.URL)
 	case agent != nil && agent.peers != "" && !agent.status.PeersLoaded.IsZero():
 		return fmt.Sprintf("%s uses another file: to change its cluster, repeat the command with --file %s",
