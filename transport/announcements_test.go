@@ -154,49 +154,77 @@ func TestCalledSubjectBeyondLimit(t *testing.T) {
 
 func TestSubscriptionBeyondLimit(t *testing.T) {
 	for _, fleet := range []bool{false, true} {
-		for publisher, limits := range map[string][2]transport.Limits{"hub": {{Prefixes: 1}, {}}, "edge": {{}, {Prefixes: 1}}} {
-			withPair(t, fleet, limits[0], limits[1], func(t *testing.T, n nodes) {
-				soon := func() context.Context {
-					ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-					t.Cleanup(cancel)
-					return ctx
+		withPair(t, fleet, transport.Limits{Prefixes: 1}, transport.Limits{}, func(t *testing.T, n nodes) {
+			soon := func() context.Context {
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				t.Cleanup(cancel)
+				return ctx
+			}
+			var subs []*transport.Subscription
+			for _, prefix := range []string{"first", "excess", "excess"} {
+				s, err := n["edge"].Subscribe(prefix)
+				if err != nil {
+					t.Fatal(err)
 				}
-				var subs []*transport.Subscription
-				for _, prefix := range []string{"first", "excess", "excess"} {
-					s, err := n["edge"].Subscribe(prefix)
+				subs = append(subs, s)
+				synctest.Wait()
+			}
+			wantLag := func() {
+				t.Helper()
+				for _, s := range subs[1:] {
+					_, err := s.Next(soon())
+					if lag, ok := errors.AsType[*transport.LagError](err); !ok || lag.Peer != "hub" {
+						t.Fatalf("got %v, want a LagError about hub", err)
+					}
+				}
+			}
+
+			wantLag()
+			if err := subs[1].Ready(soon()); !errors.Is(err, transport.ErrTimedOut) || !strings.Contains(err.Error(), "Limits.Prefixes") {
+				t.Errorf("Ready beyond the limit: %v", err)
+			}
+
+			subs[0].Close()
+			if err := subs[1].Ready(soon()); err != nil {
+				t.Fatal(err)
+			}
+			wantLag()
+			if _, err := n["hub"].Publish(t.Context(), "excess", nil); err != nil {
+				t.Fatal(err)
+			}
+			if m, err := subs[1].Next(soon()); err != nil || m.Peer != "hub" {
+				t.Errorf("got %+v, %v", m, err)
+			}
+		})
+	}
+}
+
+// No hub returns a publication to its publisher, so none could report that it is missing.
+func TestOwnPublicationRightAfterSubscribe(t *testing.T) {
+	for _, fleet := range []bool{false, true} {
+		withPair(t, fleet, transport.Limits{}, transport.Limits{}, func(t *testing.T, n nodes) {
+			for name, node := range n {
+				for range 20 {
+					s, err := node.Subscribe("news")
 					if err != nil {
 						t.Fatal(err)
 					}
-					subs = append(subs, s)
-					synctest.Wait()
-				}
-				wantLag := func() {
-					t.Helper()
-					for _, s := range subs[1:] {
-						_, err := s.Next(soon())
-						if lag, ok := errors.AsType[*transport.LagError](err); !ok || lag.Peer != publisher {
-							t.Fatalf("got %v, want a LagError about %s", err, publisher)
+					if _, err := node.Publish(t.Context(), "news", []byte(name)); err != nil {
+						t.Fatal(err)
+					}
+					s.Close()
+
+					arrived := 0
+					for m, err := range s.All(t.Context()) {
+						if err == nil && string(m.Body) == name {
+							arrived++
 						}
 					}
+					if arrived != 1 {
+						t.Fatalf("fleet %v: %s has got its publication %d times", fleet, name, arrived)
+					}
 				}
-
-				wantLag()
-				if err := subs[1].Ready(soon()); !errors.Is(err, transport.ErrTimedOut) || !strings.Contains(err.Error(), "Limits.Prefixes") {
-					t.Errorf("Ready beyond the limit: %v", err)
-				}
-
-				subs[0].Close()
-				if err := subs[1].Ready(soon()); err != nil {
-					t.Fatal(err)
-				}
-				wantLag()
-				if _, err := n[publisher].Publish(t.Context(), "excess", nil); err != nil {
-					t.Fatal(err)
-				}
-				if m, err := subs[1].Next(soon()); err != nil || m.Peer != publisher {
-					t.Errorf("got %+v, %v", m, err)
-				}
-			})
-		}
+			}
+		})
 	}
 }

@@ -27,7 +27,9 @@ func (m *Messenger) connectToSelf() {
 	dialed := newPeerConn(m, there, Remote{Identity: m.self, Dialed: true}, p)
 	accepted := newPeerConn(m, back, Remote{Identity: m.self}, p)
 	there.other, back.other = accepted, dialed
-	m.loopback = dialed
+	m.loopback, m.subs.own = dialed, accepted
+	dialed.announced.implicit = true
+	accepted.takesRelayed.Store(true)
 	p.list(Route{})
 	p.connOpened(dialed)
 	m.subs.connOpened(dialed)

@@ -94,7 +94,7 @@ func (s *subscribers) subscribe(c *peerConn, h head) error {
 	if h.value == wantsRelayed && c.remote.Name != "" {
 		c.takesRelayed.Store(true)
 	}
-	if err := s.add(c, prefix); err != nil {
+	if err := s.add(c, prefix, c.m.config.Limits.Prefixes); err != nil {
 		return err
 	}
 
@@ -106,7 +106,7 @@ func (s *subscribers) subscribe(c *peerConn, h head) error {
 	return nil
 }
 
-func (s *subscribers) add(c *peerConn, prefix string) error {
+func (s *subscribers) add(c *peerConn, prefix string, limit int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.isClosed() { // remove runs only after c is marked as closed
@@ -117,7 +117,7 @@ func (s *subscribers) add(c *peerConn, prefix string) error {
 		own = map[string]struct{}{}
 		s.prefixes[c] = own
 	}
-	if _, ok := own[prefix]; !ok && len(own) >= c.m.config.Limits.Prefixes {
+	if _, ok := own[prefix]; !ok && len(own) >= limit {
 		return errPrefixLimit
 	}
 	own[prefix] = struct{}{}

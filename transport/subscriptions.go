@@ -1,11 +1,15 @@
 package transport
 
-import "sync"
+import (
+	"math"
+	"sync"
+)
 
 // subscriptions holds this node's subscriptions. Their prefixes are announced to every hub along the
-// connection that this node dialed.
+// connection that this node dialed. This node itself knows them at once.
 type subscriptions struct {
-	m *Messenger
+	m   *Messenger
+	own *peerConn // the accepted end of the loopback connection
 
 	mu      sync.RWMutex
 	closed  bool
@@ -26,6 +30,7 @@ type announcements struct {
 	refused     map[string]bool     // the unconfirmed prefixes for which the peer had no room
 	watch       watchState
 	sending     bool // a goroutine is sending announcements
+	implicit    bool // the peer is this node, which knows all prefixes without a packet
 
 	retrying  bool   // a goroutine calls retryPrefixes
 	retryUpTo uint64 // the last ID before the latest withdrawal
@@ -37,7 +42,7 @@ func (a *announcements) init() {
 }
 
 func (a *announcements) markDirty(prefix string) {
-	if _, dirty := a.dirty[prefix]; !dirty {
+	if _, dirty := a.dirty[prefix]; !dirty && !a.implicit {
 		a.dirty[prefix] = struct{}{}
 		a.queue.push(prefix)
 	}
@@ -46,7 +51,7 @@ func (a *announcements) markDirty(prefix string) {
 func (a *announcements) confirmed(prefix string) bool {
 	id, ok := a.sent[prefix]
 	_, waiting := a.unconfirmed[id]
-	return ok && !waiting
+	return a.implicit || ok && !waiting
 }
 
 func (t *subscriptions) init(m *Messenger) {
@@ -80,8 +85,15 @@ func (t *subscriptions) remove(s *Subscription) {
 	}
 }
 
-// announceLocked informs all peers that a prefix was added or removed.
+// announceLocked informs this node at once, and all peers in the background, that a prefix was added
+// or removed.
 func (t *subscriptions) announceLocked(prefix string) {
+	if _, wanted := t.index.byPrefix[prefix]; wanted {
+		_ = t.m.subscribers.add(t.own, prefix, math.MaxInt) // fails only while the messenger closes
+	} else {
+		t.m.subscribers.unsubscribe(t.own, prefix)
+	}
+
 	for c := range t.conns {
 		c.announced.markDirty(prefix)
 		t.sendLocked(c)
@@ -160,7 +172,7 @@ func (t *subscriptions) connOpened(c *peerConn) {
 	t.notifyLocked()
 }
 
-// ready reports whether all hubs that are up or connecting, and this node, know of a subscription.
+// ready reports whether all hubs that are up or connecting know of a subscription.
 // If not, changed is closed when the answer may have changed.
 func (t *subscriptions) ready(s *Subscription) (ready bool, changed <-chan struct{}, err error) {
 	t.mu.Lock()
