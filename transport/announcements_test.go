@@ -228,3 +228,28 @@ func TestOwnPublicationRightAfterSubscribe(t *testing.T) {
 		})
 	}
 }
+
+func TestSubscriptionBeforeRoutesBeginsWithReady(t *testing.T) {
+	withPair(t, false, transport.Limits{}, transport.Limits{}, func(t *testing.T, n nodes) {
+		n["edge"].SetRoutes(nil)
+		if _, err := n["hub"].Publish(t.Context(), "news", nil); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+
+		s, err := n["edge"].Subscribe("news")
+		if err != nil {
+			t.Fatal(err)
+		}
+		n["edge"].SetRoutes([]transport.Route{{Name: "hub", Endpoint: "mem:hub"}})
+		if err := s.Ready(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n["hub"].Publish(t.Context(), "news", nil); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Next(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -69,8 +69,9 @@ func (t *subscriptions) add(s *Subscription) error {
 	}
 	if t.index.add(s.prefix, s) {
 		t.announceLocked(s.prefix)
+	} else {
+		s.established = t.isReadyLocked(s.prefix)
 	}
-	s.established = t.isReadyLocked(s.prefix)
 	for _, peer := range t.refusersLocked(s.prefix) {
 		s.push(delivery{lag: &LagError{Peer: peer}})
 	}
