@@ -3,6 +3,7 @@ package faults_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -133,12 +134,19 @@ func (s *shardService) awaitStatus(what string, victims <-chan *kith.Node, match
 	}
 }
 
-// wantReadyForShards fails the test if shards make one of these nodes unready.
+// wantReadyForShards fails the test if shards make one of these nodes unready. A node whose only
+// shard has failed on purpose is rightly unready, but only until its trial.
 func (s *shardService) wantReadyForShards(names []string) {
 	for _, name := range names {
-		err := s.c.Node(name).CheckReady(sim.WithTimeout(s.t, time.Second))
-		if err != nil && strings.Contains(err.Error(), "all shards of") {
-			s.t.Errorf("%s: %v", name, err)
+		var unready string
+		for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(200 * time.Millisecond) {
+			unready = fmt.Sprint(s.c.Node(name).CheckReady(sim.WithTimeout(s.t, time.Second)))
+			if !strings.Contains(unready, "on purpose") || time.Now().After(deadline) {
+				break
+			}
+		}
+		if strings.Contains(unready, "all shards of") {
+			s.t.Errorf("%s: %s", name, unready)
 		}
 	}
 }
