@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith"
@@ -247,6 +248,9 @@ func (o *operator) compareReplicas(machines []*machine) error {
 			first, firstNewest = keys, newest
 		}
 		for _, key := range slices.Concat(slices.Collect(maps.Keys(first)), slices.Collect(maps.Keys(keys))) {
+			if _, exists := keys[key]; !exists && strings.HasPrefix(key, "kith/") {
+				return fmt.Errorf("%s has %s, and %s has not", machines[0], key, m) // kith deletes keys of its own
+			}
 			if keys[key] != first[key] && keys[key].revision <= firstNewest {
 				o.t.Fatalf("replicas differ: %s is %v on %s and %v on %s", key, first[key], machines[0], keys[key], m)
 			}

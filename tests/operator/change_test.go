@@ -348,7 +348,7 @@ func (o *operator) renameOrMove() bool {
 		if m.original != nil {
 			m.original = e.of(m.original)
 		}
-		if o.dice.oneIn(2) {
+		if o.dice.oneIn(2) || o.mayLackVote() {
 			o.deploy(e.of(o.intended()))
 		}
 	}

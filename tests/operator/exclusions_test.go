@@ -137,3 +137,19 @@ func (o *operator) mostVotersList(name string) bool {
 	}
 	return 2*listing > seats
 }
+
+// mayDeployTo reports whether a new list on these machines alone takes effect within the operator's
+// patience.
+//
+// Exclusion 8: a change needs the lists of most voters, and a lost voter keeps its seat until
+// ReplaceAfter has passed.
+func (o *operator) mayDeployTo(machines []*machine) bool {
+	voters := o.withFiles(o.voters)
+	outdated := without(voters, machines...)
+	return o.replaceAfter != kith.DefaultReplaceAfter || 2*len(outdated) < len(voters)
+}
+
+// mayLackVote reports whether a machine that stops may be a spare one when it returns.
+//
+// Part of exclusion 8: a node with a new name or address needs its entry in one voter's list.
+func (o *operator) mayLackVote() bool { return len(o.machines) > len(o.voters) }

@@ -114,7 +114,9 @@ func (o *operator) writeFile(m *machine, list *peers.Peers) {
 func (o *operator) deploy(list *peers.Peers) {
 	machines := o.withFiles(o.machines)
 	if len(o.withFiles(o.voters)) >= 3 && o.dice.oneIn(2) {
-		machines = without(machines, pick(o.dice, machines))
+		if rest := without(machines, pick(o.dice, machines)); o.mayDeployTo(rest) {
+			machines = rest
+		}
 	}
 
 	o.journal.step("copy the list %v to %v", names(list), machines)
