@@ -215,7 +215,7 @@ func (o *operator) takeOut(m *machine) {
 	}
 	if o.mustRemoveEntries() {
 		o.removeRetired()
-		if method == "stop" || o.disturbed {
+		if method == "stop" || o.disturbed || o.mustAwaitHandover() {
 			method = "remove"
 		}
 	}

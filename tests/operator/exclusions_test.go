@@ -74,15 +74,15 @@ func (o *operator) prepareLossOfAllDisks() { o.disturbed = false }
 // Exclusion 3: three voters never become one by themselves. To go below three machines, remove the
 // entries of all others. The same goes for the only voter if a fault may prevent its hand-over.
 func (o *operator) mustRemoveEntries() bool {
-	return len(o.machines) == 3 || len(o.machines) == 2 && o.disturbed
+	return len(o.machines) == 3 || o.mustAwaitHandover()
 }
 
 // mustAwaitHandover reports whether a machine that was removed must run until it is not a member.
 //
 // Part of exclusion 1: the only voter is a majority until another machine has its vote, which a
-// fault can delay beyond the end of Leave.
+// fault or a slow disk can delay beyond the end of Leave.
 func (o *operator) mustAwaitHandover() bool {
-	return len(o.machines) == 2 && o.disturbed
+	return len(o.machines) == 2 && (o.disturbed || o.sync > 0)
 }
 
 // mayCopyDisk and prepareRollBack keep a disk that is rolled back from deciding anything.
@@ -117,7 +117,8 @@ func (o *operator) isCounted(e listEdit) bool {
 	return !slices.ContainsFunc(e.names(), func(name string) bool { return slices.Contains(o.commanded, name) })
 }
 
-// mostVotersList reports whether most of the voters' files have an entry.
+// mostVotersList reports whether most of the voters' files have an entry. Half of them are enough,
+// because the remaining voter is then lost, and agrees with no removal.
 //
 // Exclusion 7: the cluster follows outdated files if they become the majority. That costs no running
 // node its place, but the operator must correct the files, and remove the entries that have returned.
@@ -135,7 +136,7 @@ func (o *operator) mostVotersList(name string) bool {
 			}
 		}
 	}
-	return 2*listing > seats
+	return listing > 0 && 2*listing >= seats
 }
 
 // mayDeployTo reports whether a new list on these machines alone takes effect within the operator's
@@ -153,3 +154,16 @@ func (o *operator) mayDeployTo(machines []*machine) bool {
 //
 // Part of exclusion 8: a node with a new name or address needs its entry in one voter's list.
 func (o *operator) mayLackVote() bool { return len(o.machines) > len(o.voters) }
+
+// updateListOfFirst gives the machine that starts a cluster again the current list, if a machine
+// without Join is missing from its file.
+//
+// Part of exclusion 8: that machine is the only voter, so its list alone is the majority.
+func (o *operator) updateListOfFirst(first *machine) {
+	file := first.readFile()
+	missing := func(m *machine) bool { return m.join == "" && entry(file, m.name) == nil }
+	if o.server == nil && file != nil && slices.ContainsFunc(o.machines, missing) {
+		o.journal.step("copy the list %v to %s", names(o.list), first)
+		o.writeFile(first, o.list)
+	}
+}

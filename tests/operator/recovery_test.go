@@ -155,6 +155,7 @@ func (o *operator) startCluster(first *machine, dir *recovery.Directory, receipt
 	for _, m := range others {
 		o.wipe(m, []*machine{first})
 	}
+	o.updateListOfFirst(first)
 	o.start(first)
 	for _, m := range overlooked {
 		if m.join != "" {
