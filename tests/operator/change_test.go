@@ -200,6 +200,11 @@ func (o *operator) maySwitchOff(e listEdit, staying []*machine) error {
 	if o.zones != "" { // the spread may forbid the swap
 		o.endWaits()
 	}
+	if o.readList() == nil {
+		for _, name := range e.remove {
+			o.removeAgain(name)
+		}
+	}
 	return fmt.Errorf("no status says that %v may go", e.remove)
 }
 

@@ -122,6 +122,7 @@ func (o *operator) isCounted(e listEdit) bool {
 //
 // Exclusion 7: the cluster follows outdated files if they become the majority. That costs no running
 // node its place, but the operator must correct the files, and remove the entries that have returned.
+// A former name can return, too.
 func (o *operator) mostVotersList(name string) bool {
 	_, status := o.leader()
 	if status == nil {

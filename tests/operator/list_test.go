@@ -275,16 +275,15 @@ func (o *operator) checkList() error {
 
 	for _, m := range o.machines {
 		if p := entry(o.list, m.name); p == nil || p.ControlEndpoint() != m.controlAddr() {
+			o.renameAgain(m)
 			return fmt.Errorf("the list lacks %s at %s", m, m.controlAddr())
 		}
 	}
 	for _, name := range names(o.list) {
 		known := slices.ContainsFunc(o.all, func(m *machine) bool { return m.name == name })
 		if !known || slices.Contains(o.removed, name) {
-			if o.endWaits(); o.mostVotersList(name) {
-				o.deploy(o.intended())
-				o.journal.step("remove %s again: %v", name, o.editPeers(listEdit{remove: []string{name}}))
-			}
+			o.endWaits()
+			o.removeAgain(name)
 			return fmt.Errorf("the list has %s", name)
 		}
 	}
@@ -298,6 +297,25 @@ func (o *operator) checkList() error {
 		}
 	}
 	return nil
+}
+
+// removeAgain corrects the files and repeats a removal, if outdated files have undone it.
+func (o *operator) removeAgain(name string) {
+	if entry(o.list, name) != nil && o.mostVotersList(name) {
+		o.deploy(o.intended())
+		o.journal.step("remove %s again: %v", name, o.editPeers(listEdit{remove: []string{name}}))
+	}
+}
+
+// renameAgain corrects the files, if outdated ones have given m its former name.
+func (o *operator) renameAgain(m *machine) {
+	for _, name := range o.removed {
+		if former := entry(o.list, name); former != nil && former.ControlEndpoint() == m.controlAddr() && o.mostVotersList(name) {
+			renamed := former.Clone()
+			renamed.Name = m.name
+			o.deploy(listEdit{put: []*peers.Peer{renamed}}.of(o.intended()))
+		}
+	}
 }
 
 // wrongEntry lists a machine that does not exist, and removes it again, maybe on another machine.
