@@ -67,6 +67,8 @@ func (t *subscriptions) add(s *Subscription) error {
 	if t.closed {
 		return ErrClosed
 	}
+
+	// A new prefix is not established here, even without peers: the routes may not be set yet.
 	if t.index.add(s.prefix, s) {
 		t.announceLocked(s.prefix)
 	} else {

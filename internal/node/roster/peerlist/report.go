@@ -123,7 +123,7 @@ func (r *Reconciler) Waiting() Waiting {
 	pending := r.cluster.ListPending()
 	w := Waiting{Leaving: pending.Leaving, Conflicts: pending.Conflicts, Awaited: pending.Awaited}
 
-	// A command may have removed a peer since the last count. The next one waits for silent nodes.
+	// The stored removals date from the last count, and a command may have removed a peer since.
 	agreed, _ := r.cluster.AgreedPeers()
 	w.Leaving = slices.DeleteFunc(w.Leaving, func(l state.Leaver) bool {
 		_, err := agreed.Get(l.Name)
