@@ -117,13 +117,13 @@ func (o *operator) isCounted(e listEdit) bool {
 	return !slices.ContainsFunc(e.names(), func(name string) bool { return slices.Contains(o.commanded, name) })
 }
 
-// mostVotersList reports whether most of the voters' files have an entry. Half of them are enough,
-// because the remaining voter is then lost, and agrees with no removal.
+// filesKeep reports whether at least half of the remaining voters have an entry in their files. No
+// majority then omits that entry.
 //
 // Exclusion 7: the cluster follows outdated files if they become the majority. That costs no running
 // node its place, but the operator must correct the files, and remove the entries that have returned.
 // A former name can return, too.
-func (o *operator) mostVotersList(name string) bool {
+func (o *operator) filesKeep(name string) bool {
 	_, status := o.leader()
 	if status == nil {
 		return false

@@ -301,7 +301,7 @@ func (o *operator) checkList() error {
 
 // removeAgain corrects the files and repeats a removal, if outdated files have undone it.
 func (o *operator) removeAgain(name string) {
-	if entry(o.list, name) != nil && o.mostVotersList(name) {
+	if entry(o.list, name) != nil && o.filesKeep(name) {
 		o.deploy(o.intended())
 		o.journal.step("remove %s again: %v", name, o.editPeers(listEdit{remove: []string{name}}))
 	}
@@ -310,7 +310,7 @@ func (o *operator) removeAgain(name string) {
 // renameAgain corrects the files, if outdated ones have given m its former name.
 func (o *operator) renameAgain(m *machine) {
 	for _, name := range o.removed {
-		if former := entry(o.list, name); former != nil && former.ControlEndpoint() == m.controlAddr() && o.mostVotersList(name) {
+		if former := entry(o.list, name); former != nil && former.ControlEndpoint() == m.controlAddr() && o.filesKeep(name) {
 			renamed := former.Clone()
 			renamed.Name = m.name
 			o.deploy(listEdit{put: []*peers.Peer{renamed}}.of(o.intended()))
