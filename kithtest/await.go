@@ -1,11 +1,14 @@
 package kithtest
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/transport"
 )
 
 // Await calls ok until it returns true. After Options.Patience it fails the test with the description what.
@@ -49,9 +52,24 @@ const meetingTime = 2 * time.Second
 
 // awaitMeeting gives the first nodes time to meet, because a majority can be ready before that.
 func (c *Cluster) awaitMeeting() {
-	for began := time.Now(); !c.allAlive() && time.Since(began) < meetingTime; {
+	for began := time.Now(); !(c.allAlive() && c.allConnected()) && time.Since(began) < meetingTime; {
 		time.Sleep(c.poll)
 	}
+}
+
+// allConnected reports whether no running node waits for a connection for messages to another.
+// Gossip can find a node before the next attempt to connect to it.
+func (c *Cluster) allConnected() bool {
+	nodes := c.Nodes()
+	for _, from := range nodes {
+		for _, to := range nodes {
+			s := from.Peer(to.Name()).Status()
+			if (s.State == transport.Connecting || s.State == transport.Down) && !errors.Is(s.Err, kith.ErrNoMessages) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // AwaitSeen waits until all other running nodes see the node called name with a status; 0 means

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/transport"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }
@@ -45,6 +46,25 @@ func TestLoopbackKeepsDirectories(t *testing.T) {
 	if err != nil || string(e.Value) != "v" || bravo.Status().Dir != before {
 		t.Errorf("after a restart it reads %q, %v; its directory is %s, before it was %s", e.Value, err, bravo.Status().Dir, before)
 	}
+}
+
+// TestFirstNodesAreConnected: the others' first attempts to connect to a node that starts last are
+// refused. Gossip finds that node before their next attempts.
+func TestFirstNodesAreConnected(t *testing.T) {
+	opts := kithtest.Options{Configure: func(name string, _ *kith.Config) {
+		if name == "bravo" {
+			time.Sleep(time.Millisecond)
+		}
+	}}
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		for _, node := range c.Nodes() {
+			for _, err := range node.RequestAll(t.Context(), transport.SubjectPing, nil) {
+				if err != nil {
+					t.Errorf("%s: %v", node.Name(), err)
+				}
+			}
+		}
+	})
 }
 
 func TestVirtual(t *testing.T) {
