@@ -116,6 +116,8 @@ type Waiting struct {
 	Conflicts []string
 	// Awaited are the voters whose silence holds up the first count.
 	Awaited []string
+	// Agreed is the cluster's list to which Leaving refers, or nil.
+	Agreed *peers.Peers
 }
 
 // Waiting returns the changes that have not taken effect yet. It does not block.
@@ -124,9 +126,9 @@ func (r *Reconciler) Waiting() Waiting {
 	w := Waiting{Leaving: pending.Leaving, Conflicts: pending.Conflicts, Awaited: pending.Awaited}
 
 	// The stored removals date from the last count, and a command may have removed a peer since.
-	agreed, _ := r.cluster.AgreedPeers()
+	w.Agreed, _ = r.cluster.AgreedPeers()
 	w.Leaving = slices.DeleteFunc(w.Leaving, func(l state.Leaver) bool {
-		_, err := agreed.Get(l.Name)
+		_, err := w.Agreed.Get(l.Name)
 		return err != nil
 	})
 
