@@ -181,9 +181,11 @@ func (a *app) awaitCount(ctx context.Context, agent *localAgent, path string) er
 
 		note()
 		wakeup.Sleep(ctx, countPause)
-		if agent.status, err = agent.client.Status(ctx); err != nil {
+		status, err := agent.client.Status(ctx)
+		if err != nil {
 			return err
 		}
+		agent.status = status
 	}
 	return nil
 }

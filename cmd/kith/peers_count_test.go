@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -102,4 +103,60 @@ func TestForcedEditNeedsNoMajority(t *testing.T) {
 
 	cli(t, remove...).want(t, exitUnknown, "no majority", "nothing was written")
 	cli(t, append(remove, "--force")...).want(t, exitUnhealthy, "wrote", "has not applied this yet")
+}
+
+// electingNode cannot read the cluster's list at the first attempt.
+type electingNode struct {
+	*fakeNode
+	asked  atomic.Bool
+	during func()
+}
+
+func (n *electingNode) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
+	if !n.asked.Swap(true) {
+		n.during()
+		return errors.New("no leader")
+	}
+	return n.fakeNode.EditPeers(ctx, edit)
+}
+
+// forceAddDuringElection moves bravo in a node's file, and adds delta with --force. It returns how the
+// file then differs from the cluster's first list.
+func forceAddDuringElection(t *testing.T, interrupt bool) peers.Diff {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	node := &electingNode{fakeNode: newFakeNode(), during: either(interrupt, cancel, func() {})}
+	node.status.PeersPath = writePeers(t, t.TempDir())
+	node.status.Consensus = &kithtype.ConsensusStatus{Leader: "alpha"}
+	node.agreed = node.list.Clone()
+
+	first, file := node.list.Clone(), node.list.Clone()
+	moveBravo(file)
+	if err := file.Dump(node.status.PeersPath); err != nil {
+		t.Fatal(err)
+	}
+
+	args := []string{"peers", "add", "delta", "--pid", "4", "--ip", "127.0.0.9", "--port", "6004", "--force",
+		"--file", node.status.PeersPath, "--api", serveNode(t, node)}
+	run(ctx, args, strings.NewReader(""), t.Output(), t.Output(), func(string) string { return "" })
+
+	written, err := peers.LoadFrom(node.status.PeersPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return first.Diff(written)
+}
+
+func TestForcedEditKeepsUncountedChange(t *testing.T) {
+	t.Parallel()
+	if diff := forceAddDuringElection(t, false); len(diff.Added) != 1 || len(diff.Changed) != 1 {
+		t.Errorf("want delta added and bravo moved, got %+v", diff)
+	}
+}
+
+func TestInterruptedForcedEditWritesNothing(t *testing.T) {
+	t.Parallel()
+	if diff := forceAddDuringElection(t, true); len(diff.Added) != 0 || len(diff.Changed) != 1 {
+		t.Errorf("want only bravo moved, got %+v", diff)
+	}
 }

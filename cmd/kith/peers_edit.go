@@ -269,10 +269,15 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	// The file may be outdated, and is about to be copied. So it gets the cluster's list with the edit.
 	inFile, before, after := edit, (*peers.Peers)(nil), (*peers.Peers)(nil)
 	if agent.uses(path) {
-		if err := a.awaitCount(ctx, agent, path); err != nil && !ef.force {
+		err := a.awaitCount(ctx, agent, path)
+		if err == nil {
+			before, after, err = agent.try(ctx, edit)
+		} else if !ef.force {
 			return fmt.Errorf("%w; nothing was written", err)
 		}
-		switch before, after, err = agent.try(ctx, edit); {
+		switch {
+		case ctx.Err() != nil:
+			return fmt.Errorf("%w; nothing was written", context.Cause(ctx))
 		case err == nil && before != nil:
 			inFile = func(list *peers.Peers) error {
 				*list = *peerlist.Rewrite(list, agent.withoutLeaving(after, list))
