@@ -63,8 +63,9 @@ func (c *Cluster) allConnected() bool {
 	nodes := c.Nodes()
 	for _, from := range nodes {
 		for _, to := range nodes {
-			s := from.Peer(to.Name()).Status()
-			if (s.State == transport.Connecting || s.State == transport.Down) && !errors.Is(s.Err, kith.ErrNoMessages) {
+			s, back := from.Peer(to.Name()).Status(), to.Peer(from.Name()).Status()
+			off := errors.Is(s.Err, kith.ErrNoMessages) || errors.Is(back.Err, kith.ErrNoMessages)
+			if (s.State == transport.Connecting || s.State == transport.Down) && !off {
 				return false
 			}
 		}

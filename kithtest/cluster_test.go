@@ -67,6 +67,19 @@ func TestFirstNodesAreConnected(t *testing.T) {
 	})
 }
 
+func TestNoWaitForNodeWithoutMessages(t *testing.T) {
+	var began atomic.Pointer[time.Time]
+	opts := kithtest.Options{Configure: func(name string, cfg *kith.Config) {
+		began.CompareAndSwap(nil, new(time.Now()))
+		cfg.Messages.Off = name == "bravo"
+	}}
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, _ *kithtest.Cluster) {
+		if waited := time.Since(*began.Load()); waited > time.Second {
+			t.Errorf("the test began after %v", waited)
+		}
+	})
+}
+
 func TestVirtual(t *testing.T) {
 	kithtest.Virtual(t, 5, kithtest.Options{Seed: 1}, func(t *testing.T, c *kithtest.Cluster) {
 		start := time.Now()
