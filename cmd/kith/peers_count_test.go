@@ -160,3 +160,17 @@ func TestInterruptedForcedEditWritesNothing(t *testing.T) {
 		t.Errorf("want only bravo moved, got %+v", diff)
 	}
 }
+
+func TestInterruptedEditWithoutAgentWritesNothing(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	path := writePeers(t, t.TempDir(), "alpha", "bravo")
+	_, err := editFile(ctx, path, fileOptions{}, func(list *peers.Peers) error { return list.Remove("bravo") })
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("the edit returns %v", err)
+	}
+	if list, err := peers.LoadFrom(path); err != nil || len(list.Peers) != 2 {
+		t.Errorf("the file has %v, %v", list, err)
+	}
+}

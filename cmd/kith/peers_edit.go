@@ -276,8 +276,6 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 			return fmt.Errorf("%w; nothing was written", err)
 		}
 		switch {
-		case ctx.Err() != nil:
-			return fmt.Errorf("%w; nothing was written", context.Cause(ctx))
 		case err == nil && before != nil:
 			inFile = func(list *peers.Peers) error {
 				*list = *peerlist.Rewrite(list, agent.withoutLeaving(after, list))
@@ -341,6 +339,9 @@ type fileOptions struct {
 
 // editFile changes a peers file.
 func editFile(ctx context.Context, path string, o fileOptions, edit func(*peers.Peers) error) (done edited, err error) {
+	if ctx.Err() != nil {
+		return done, fmt.Errorf("%w; nothing was written", context.Cause(ctx))
+	}
 	if !o.create { // do not create its directory either
 		if _, err := peers.LoadFrom(path); errors.Is(err, fs.ErrNotExist) {
 			return done, err
