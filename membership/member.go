@@ -62,6 +62,7 @@ type Member struct {
 	// its tag "zone" if that is a valid name; "" if it has none.
 	Zone string
 	// RTT is the round trip of this node's latest probe of the member; 0 while there is none.
+	// Probes do not count while either node is busy, once it has noticed that: within half a second.
 	RTT time.Duration
 	// Unreachable reports that this node's own latest attempt to reach the member failed, and Reason
 	// says why. It is independent of Status. A member that is alive and unreachable is cut off from
