@@ -386,6 +386,10 @@ func TestEmptyNodeVotesAtOnce(t *testing.T) {
 
 		n := c.Restart(name)
 		within(t, 2*quick, "the return", func() { sim.Must(t, n.Ready(t.Context())) })
+
+		// The status dates from the node's last tick. No promotion can arrive before the next one.
+		c.Partition([]string{name})
+		time.Sleep(quick)
 		if s := n.Status().Consensus; s.State != "follower" {
 			t.Errorf("it is ready as a %s", s.State)
 		}
