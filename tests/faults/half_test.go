@@ -40,6 +40,8 @@ type halfFault struct {
 	disk bool
 	// harmless: the node must keep writing.
 	harmless bool
+	// resets: the node is cut off until it has connected again.
+	resets bool
 	// uncallable: other nodes cannot call it.
 	uncallable bool
 	// latent: doctor need not report it unless one of the nodes cannot write.
@@ -117,6 +119,7 @@ var halfFaults = []halfFault{
 			c.ResetConnections(node) // so that consensus and gossip log too
 		},
 		harmless: true,
+		resets:   true,
 	},
 	{
 		name: "DNS is silent, and its connections are reset",
@@ -125,6 +128,7 @@ var halfFaults = []halfFault{
 			c.ResetConnections(node)
 		},
 		harmless: true,
+		resets:   true,
 		dns:      true,
 	},
 }
@@ -263,7 +267,7 @@ func (f halfFailure) leavesBehind(leader *kith.Node) bool {
 
 // tolerance returns what the fault may cost.
 func (f halfFailure) tolerance(c *kithtest.Cluster, b *budget, leader *kith.Node) tolerance {
-	may := tolerance{tally: b.tally, sound: c.Nodes(), clients: f.link || !f.harmless}
+	may := tolerance{tally: b.tally, sound: c.Nodes(), clients: f.link || f.resets || !f.harmless}
 	if f.uncallable {
 		may.uncallable = f.node.Name()
 	}
