@@ -31,19 +31,23 @@ func forBusyNodes(t *testing.T, test func(t *testing.T, c *kithtest.Cluster, bus
 
 func TestSuddenLoadCostsNothing(t *testing.T) {
 	long.Costly(t)
-	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
-		lost, leader := sim.HoldLocks(t, c), sim.AwaitLeader(t, c)
-		term := leader.Status().Consensus.Term
-		time.Sleep(1990 * time.Millisecond) // the last renewal is as old as it gets
+	// The load begins at several moments between two of the leader's checks of its majority.
+	for wait := time.Duration(0); wait < 500*time.Millisecond; wait += 125 * time.Millisecond {
+		forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
+			time.Sleep(wait)
+			lost, leader := sim.HoldLocks(t, c), sim.AwaitLeader(t, c)
+			term := leader.Status().Consensus.Term
+			time.Sleep(1990 * time.Millisecond) // the last renewal is as old as it gets
 
-		sim.Compute(c, 48, busy...)
-		if time.Sleep(time.Minute); len(lost()) > 0 {
-			t.Errorf("%v have lost their locks", lost())
-		}
-		if best := busy[0] != leader || len(busy) == 3; best && leader.Status().Consensus.Term != term {
-			t.Error("there was an election, although no voter has more time than the leader")
-		}
-	})
+			sim.Compute(c, 48, busy...)
+			if time.Sleep(time.Minute); len(lost()) > 0 {
+				t.Errorf("%v have lost their locks", lost())
+			}
+			if best := busy[0] != leader || len(busy) == 3; best && leader.Status().Consensus.Term != term {
+				t.Error("there was an election, although no voter has more time than the leader")
+			}
+		})
+	}
 }
 
 // A late node learns of a new leader a delay after the others, and reads its answer a delay after that.
