@@ -20,6 +20,7 @@ type assignment struct {
 type constraints struct {
 	limits []int  // the maximum number of shards for each worker
 	fixed  []bool // for each shard, whether it must stay with its current owner, if any
+	moving []bool // for each shard, whether it is on its way to its current successor
 
 	zones []string // the zone of each worker; "" if it has no zone
 
@@ -32,7 +33,8 @@ type constraints struct {
 // is a pure function.
 //
 // Each worker gets its exact share, rounded up or down, and as few shards as possible change their
-// owner. A shard that moves goes to its current successor if that worker has room.
+// owner. A shard that moves goes to its current successor if that worker has room. Shards that are
+// on their way there already have priority.
 //
 // The successors of each worker's shards are chosen so that the shards are balanced again when that
 // worker is gone. If the worker has a zone, its successors are in other zones where possible, and
@@ -63,11 +65,19 @@ func assignOwners(weights []int, c constraints, current assignment) []int {
 			room[to]--
 		}
 	}
-
-	for i, successor := range current.successors {
-		if successor != none && room[successor] > 0 && mustMove(i) {
+	moveToSuccessor := func(i int) {
+		if successor := current.successors[i]; successor != none && room[successor] > 0 && mustMove(i) {
 			move(i, successor)
 		}
+	}
+
+	for i, moving := range c.moving {
+		if moving {
+			moveToSuccessor(i)
+		}
+	}
+	for i := range current.successors {
+		moveToSuccessor(i)
 	}
 
 	next := roundRobin(room)

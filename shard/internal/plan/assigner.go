@@ -68,6 +68,7 @@ type assigner struct {
 	// locate().
 	holders []int
 	current assignment
+	moving  record.Bitmap // the shards whose planned owner is their current successor
 
 	tries  []int // the shard that each worker has for a trial, or none; a.run adds new trials
 	spread bool  // see constraints
@@ -255,7 +256,7 @@ func (a assigner) balance(next assignment, failed record.Bitmap, fixed []bool) {
 			continue
 		}
 
-		shards, c.fixed = append(shards, i), append(c.fixed, fixed[i])
+		shards, c.fixed, c.moving = append(shards, i), append(c.fixed, fixed[i]), append(c.moving, a.moving.Has(i))
 		current.owners = append(current.owners, takerOf[owner])
 		current.successors = append(current.successors, takerOf[a.current.successors[i]])
 	}

@@ -132,6 +132,29 @@ func TestMoveOfAFailedShardIsNotCalledOff(t *testing.T) {
 	}
 }
 
+// A shard whose owner has given it up goes to its successor, and the plan sends it back. Until a
+// failure is reported, a new plan must not send a running shard in its place.
+func TestDisplacedShardMovesNoOther(t *testing.T) {
+	for workers := 2; workers <= 4; workers++ {
+		var input assigner
+		for w := range workers {
+			input.workers = append(input.workers, candidate{id: uint64(w + 1), node: string(rune('a' + w)), weight: 1})
+		}
+		holders := make([]uint64, 3*workers)
+		before := makePlan("tenants", heldBy(holders...), input, nil)
+
+		for displaced := range holders {
+			for i := range holders {
+				holders[i], _ = before.Of(i)
+			}
+			_, holders[displaced] = before.Of(displaced)
+			if p := makePlan("tenants", heldBy(holders...), input, before); p.Moves != 0 {
+				t.Errorf("shard %d is at its successor, and the owners change from %v to %v", displaced, before.Owners, p.Owners)
+			}
+		}
+	}
+}
+
 // The planner knows of a quarantine before the workers that are failing because of that shard.
 func TestQuarantineCostsNoRunningShard(t *testing.T) {
 	for _, since := range []time.Duration{time.Second, 2 * rules.MaxAvoidance} {

@@ -12,6 +12,11 @@ func makePlan(set string, c record.Content, input assigner, before *record.Plan)
 	workers := input.workers
 	input.takers, input.tries = takers(set, workers), trials(before, workers)
 	input.holders, input.current = locate(c, input, before)
+	for i, w := range input.current.successors {
+		if owner, _ := before.Of(i); w != none && workers[w].id == owner {
+			input.moving = input.moving.With(i)
+		}
+	}
 	next := input.run()
 
 	p := &record.Plan{Revision: c.Revision, Time: c.Time, Owners: next.owners, Successors: next.successors}
