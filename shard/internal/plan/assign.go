@@ -20,7 +20,9 @@ type assignment struct {
 type constraints struct {
 	limits []int  // the maximum number of shards for each worker
 	fixed  []bool // for each shard, whether it must stay with its current owner, if any
-	moving []bool // for each shard, whether it is on its way to its current successor
+
+	moving  record.Bitmap // the shards that are on their way to their current successors
+	planned []int         // how many shards each worker has after those moves; assignOwners sets it
 
 	zones []string // the zone of each worker; "" if it has no zone
 
@@ -34,7 +36,7 @@ type constraints struct {
 //
 // Each worker gets its exact share, rounded up or down, and as few shards as possible change their
 // owner. A shard that moves goes to its current successor if that worker has room. Shards that are
-// on their way there already have priority.
+// moving already are chosen before the others.
 //
 // The successors of each worker's shards are chosen so that the shards are balanced again when that
 // worker is gone. If the worker has a zone, its successors are in other zones where possible, and
@@ -51,6 +53,12 @@ func assignOwners(weights []int, c constraints, current assignment) []int {
 	owners := slices.Clone(current.owners)
 	counts := countOwned(len(weights), owners)
 
+	c.planned = slices.Clone(counts)
+	for i := range c.moving.All() {
+		c.planned[owners[i]]--
+		c.planned[current.successors[i]]++
+	}
+
 	// room is negative for workers that have too many shards.
 	room := c.gains(len(owners), weights, counts)
 
@@ -65,27 +73,25 @@ func assignOwners(weights []int, c constraints, current assignment) []int {
 			room[to]--
 		}
 	}
-	moveToSuccessor := func(i int) {
-		if successor := current.successors[i]; successor != none && room[successor] > 0 && mustMove(i) {
-			move(i, successor)
+
+	// choose makes the necessary moves among the shards that match.
+	choose := func(match func(i int) bool) {
+		for i, successor := range current.successors {
+			if successor != none && room[successor] > 0 && match(i) && mustMove(i) {
+				move(i, successor)
+			}
+		}
+
+		next := roundRobin(room)
+		for i := range owners {
+			if match(i) && mustMove(i) {
+				move(i, next())
+			}
 		}
 	}
 
-	for i, moving := range c.moving {
-		if moving {
-			moveToSuccessor(i)
-		}
-	}
-	for i := range current.successors {
-		moveToSuccessor(i)
-	}
-
-	next := roundRobin(room)
-	for i := range owners {
-		if mustMove(i) {
-			move(i, next())
-		}
-	}
+	choose(c.moving.Has)
+	choose(func(int) bool { return true })
 	return owners
 }
 
@@ -109,16 +115,18 @@ func countOwned(workers int, owners []int) []int {
 }
 
 // shares returns how many shards each worker gets, out of the given total. It prefers to round up
-// the shares of workers that already have the extra shard, because that saves a move.
+// the shares of workers that already have the extra shard, because that saves a move, and then
+// of those that the last plan gave it.
 func (c constraints) shares(total int, weights, counts []int) []int {
 	if c.spread {
-		counts = make([]int, len(weights))
+		counts, c.planned = make([]int, len(weights)), nil
 	}
 
 	shares, fractions, left := c.divide(total, weights)
 	saved := func(f fraction) int { return oneIf(counts[f.worker] > shares[f.worker]) }
+	planned := func(f fraction) int { return oneIf(c.planned != nil && c.planned[f.worker] > shares[f.worker]) }
 	slices.SortFunc(fractions, func(a, b fraction) int {
-		return cmp.Or(saved(b)-saved(a), b.remainder-a.remainder, counts[b.worker]-counts[a.worker], a.worker-b.worker)
+		return cmp.Or(saved(b)-saved(a), planned(b)-planned(a), b.remainder-a.remainder, counts[b.worker]-counts[a.worker], a.worker-b.worker)
 	})
 
 	for _, f := range fractions[:left] {

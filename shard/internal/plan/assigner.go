@@ -256,7 +256,10 @@ func (a assigner) balance(next assignment, failed record.Bitmap, fixed []bool) {
 			continue
 		}
 
-		shards, c.fixed, c.moving = append(shards, i), append(c.fixed, fixed[i]), append(c.moving, a.moving.Has(i))
+		if a.moving.Has(i) {
+			c.moving = c.moving.With(len(shards))
+		}
+		shards, c.fixed = append(shards, i), append(c.fixed, fixed[i])
 		current.owners = append(current.owners, takerOf[owner])
 		current.successors = append(current.successors, takerOf[a.current.successors[i]])
 	}

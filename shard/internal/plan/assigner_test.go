@@ -135,24 +135,30 @@ func TestMoveOfAFailedShardIsNotCalledOff(t *testing.T) {
 // A shard whose owner has given it up goes to its successor, and the plan sends it back. Until a
 // failure is reported, a new plan must not send a running shard in its place.
 func TestDisplacedShardMovesNoOther(t *testing.T) {
-	for workers := 2; workers <= 4; workers++ {
+	rapid.Check(t, func(t *rapid.T) {
 		var input assigner
-		for w := range workers {
-			input.workers = append(input.workers, candidate{id: uint64(w + 1), node: string(rune('a' + w)), weight: 1})
+		for w := range rapid.IntRange(2, 5).Draw(t, "workers") {
+			weight := rapid.IntRange(1, 3).Draw(t, "weight")
+			input.workers = append(input.workers, candidate{id: uint64(w + 1), node: string(rune('a' + w)), weight: weight})
 		}
-		holders := make([]uint64, 3*workers)
+		holders := rapid.SliceOfN(rapid.Uint64Range(0, uint64(len(input.workers))), 1, 16).Draw(t, "holders")
 		before := makePlan("tenants", heldBy(holders...), input, nil)
 
-		for displaced := range holders {
-			for i := range holders {
-				holders[i], _ = before.Of(i)
-			}
-			_, holders[displaced] = before.Of(displaced)
-			if p := makePlan("tenants", heldBy(holders...), input, before); p.Moves != 0 {
-				t.Errorf("shard %d is at its successor, and the owners change from %v to %v", displaced, before.Owners, p.Owners)
+		displaced := rapid.SliceOfN(rapid.IntRange(0, len(holders)-1), 1, 4).Draw(t, "displaced")
+		for i := range holders {
+			owner, successor := before.Of(i)
+			if holders[i] = owner; slices.Contains(displaced, i) {
+				holders[i] = successor
 			}
 		}
-	}
+
+		p := makePlan("tenants", heldBy(holders...), input, before)
+		for i, holder := range holders {
+			if owner, _ := p.Of(i); owner != holder && !slices.Contains(displaced, i) {
+				t.Fatalf("shard %d moves: the locks are at %v, and the owners change from %v to %v", i, holders, before.Owners, p.Owners)
+			}
+		}
+	})
 }
 
 // The planner knows of a quarantine before the workers that are failing because of that shard.
