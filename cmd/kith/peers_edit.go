@@ -281,7 +281,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 				*list = *peerlist.Rewrite(list, agent.withoutLeaving(after, list))
 				return nil
 			}
-		case err != nil && !errors.Is(err, peers.ErrNotFound) && !ef.force:
+		case err != nil && !errors.Is(err, peers.ErrNotFound) && !ef.force && ctx.Err() == nil:
 			return fmt.Errorf("the cluster does not accept this: %w; nothing was written", err)
 		}
 	}
