@@ -13,7 +13,7 @@ import (
 
 // TestFleetPage: the page of an observer shows the voters, and the other observers after a click.
 func TestFleetPage(t *testing.T) {
-	long.Test(t)
+	long.Costly(t)
 	browser := startBrowser(t)
 	cluster := kithtest.Start(t, 3, kithtest.Options{Logger: slog.New(slog.DiscardHandler)})
 	for i := range 12 {
@@ -35,7 +35,9 @@ func TestFleetPage(t *testing.T) {
 	cluster.Await("all nodes were examined", func() bool { // a late reply looks like a clock that is behind
 		page.click("Examine every node")
 		page.await(`!document.querySelector("#checks button").disabled`)
-		return strings.Contains(page.text("#verdict"), "All 15 nodes are healthy")
+		verdict := page.text("#verdict")
+		t.Log(verdict, page.text("#findings"))
+		return strings.Contains(verdict, "All 15 nodes are healthy")
 	})
 
 	cluster.Kill("web-7")
