@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"pgregory.net/rapid"
 
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -42,6 +43,40 @@ func TestController(t *testing.T) {
 			}
 		}
 		return describePlan(Next(p))
+	})
+}
+
+// A minority of the voters return with empty state directories, beside peers that have never started.
+// In whichever order the successors catch up, all predecessors leave and the number of voters stays.
+func TestPredecessorsLeave(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := drawCluster(t, false)
+		settle(t, &c, nil)
+		for i := range rapid.IntRange(0, 2).Draw(t, "never started") {
+			c.Peers = append(c.Peers, &statepb.Peer{Name: fmt.Sprint("new", i), Pid: uint32(100 + i)})
+		}
+		size, was := len(c.Members), voters(c)
+
+		followers := filter(was, func(m Member) bool { return m.ID != c.Self })
+		replaced := rapid.Permutation(followers).Draw(t, "order")[:len(was)/2]
+		member := func(id uint64) *Member {
+			return &c.Members[slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == id })]
+		}
+		const renumbered = 100 // from the ID of a predecessor to that of its successor
+		for _, m := range replaced {
+			member(m.ID).Verdict = rapid.SampledFrom([]verdict.Verdict{verdict.Silent, verdict.Works}).Draw(t, "last verdict")
+			m.ID, m.Role, m.Verdict = m.ID+renumbered, Learner, verdict.Lags
+			c.Members = append(c.Members, m)
+		}
+		for _, m := range replaced {
+			settle(t, &c, nil)
+			member(m.ID + renumbered).Verdict = verdict.Works
+		}
+		settle(t, &c, nil)
+
+		if len(c.Members) != size || len(voters(c)) != len(was) {
+			t.Fatalf("the voters were %+v, and the members become %+v", was, c.Members)
+		}
 	})
 }
 
