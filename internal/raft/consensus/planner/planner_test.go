@@ -47,7 +47,7 @@ func TestController(t *testing.T) {
 }
 
 // A minority of the voters return with empty state directories, beside peers that have never started.
-// In whichever order the successors catch up, all predecessors leave and the number of voters stays.
+// In whichever order the successors catch up, all predecessors leave, and as many vote as before.
 func TestPredecessorsLeave(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCluster(t, false)
@@ -55,8 +55,8 @@ func TestPredecessorsLeave(t *testing.T) {
 		for i := range rapid.IntRange(0, 2).Draw(t, "never started") {
 			c.Peers = append(c.Peers, &statepb.Peer{Name: fmt.Sprint("new", i), Pid: uint32(100 + i)})
 		}
-		size, was := len(c.Members), voters(c)
 
+		was := voters(c)
 		followers := filter(was, func(m Member) bool { return m.ID != c.Self })
 		replaced := rapid.Permutation(followers).Draw(t, "order")[:len(was)/2]
 		member := func(id uint64) *Member {
@@ -68,14 +68,26 @@ func TestPredecessorsLeave(t *testing.T) {
 			m.ID, m.Role, m.Verdict = m.ID+renumbered, Learner, verdict.Lags
 			c.Members = append(c.Members, m)
 		}
+
+		// Meanwhile, the zones of the working nodes decide whether three or five vote (S6).
+		staysOdd := func(_, after Cluster, _ Plan) {
+			if now := voters(after); len(now)%2 == 0 {
+				t.Fatalf("the voters %+v become %+v", was, now)
+			}
+		}
 		for _, m := range replaced {
-			settle(t, &c, nil)
+			settle(t, &c, staysOdd)
 			member(m.ID + renumbered).Verdict = verdict.Works
 		}
-		settle(t, &c, nil)
+		settle(t, &c, staysOdd)
 
-		if len(c.Members) != size || len(voters(c)) != len(was) {
-			t.Fatalf("the voters were %+v, and the members become %+v", was, c.Members)
+		if now := voters(c); len(now) != len(was) {
+			t.Fatalf("the voters %+v end as %+v", was, now)
+		}
+		for _, m := range replaced {
+			if slices.ContainsFunc(c.Members, func(o Member) bool { return o.ID == m.ID }) {
+				t.Fatalf("member %d remains: %+v", m.ID, c.Members)
+			}
 		}
 	})
 }
