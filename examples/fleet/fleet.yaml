@@ -221,7 +221,7 @@ spec:
             matchLabels: {app: fleet-kith}
       containers:
         - name: kith
-          image: "ghcr.io/kith-go/kith:0.13.0"
+          image: "ghcr.io/kith-go/kith:0.14.0-dev"
           imagePullPolicy: IfNotPresent
           command:
             - kith
