@@ -20,7 +20,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
-// The programs in testdata/manual-0.12.0 are those of that release's README, tutorial and deploy
+// The programs in testdata/manual-0.13.0 are those of that release's README, tutorial and deploy
 // guide. Users have copied them, so never edit them.
 
 // TestOldReadmeProgram runs three replicas. Leadership passes on after SIGTERM and after a crash.
@@ -28,7 +28,7 @@ func TestOldReadmeProgram(t *testing.T) {
 	long.Test(t)
 	s := newShell(t)
 	s.env = []string{"KITH_API="}
-	buildMain(t, "manual-0.12.0/readme", *source, "hello")
+	buildMain(t, "manual-0.13.0/readme", *source, "hello")
 
 	names := []string{"alpha", "bravo", "charlie"}
 	for _, name := range names {
@@ -72,7 +72,7 @@ func TestOldTutorialProgram(t *testing.T) {
 	s := newShell(t)
 	s.env = []string{"PEERS_PATH=" + filepath.Join(s.dir, "peers.json")}
 	need.Program(t, "curl", "curl")
-	buildMain(t, "manual-0.12.0/tutorial", *source, "tickets")
+	buildMain(t, "manual-0.13.0/tutorial", *source, "tickets")
 
 	for _, name := range nodes {
 		s.addPeer(name)
@@ -102,7 +102,7 @@ func TestOldTutorialProgram(t *testing.T) {
 		t.Errorf("after the kill of %s, the ticket is %d", owner, second)
 	}
 
-	test := append([]string{"-C", *source, "test", "-trimpath", "-vet=off"}, sourceFiles(t, "manual-0.12.0/tutorial")...)
+	test := append([]string{"-C", *source, "test", "-trimpath", "-vet=off"}, sourceFiles(t, "manual-0.13.0/tutorial")...)
 	process.Run(t, exec.Command("go", test...))
 }
 
@@ -112,7 +112,7 @@ func TestOldDeployProgram(t *testing.T) {
 	long.Test(t)
 	s := newShell(t)
 	need.Program(t, "curl", "curl")
-	buildMain(t, "manual-0.12.0/deploy", *source, "shop")
+	buildMain(t, "manual-0.13.0/deploy", *source, "shop")
 
 	// This process keeps the host's namespaces.
 	args := onHost(t, []string{"sh", "-ec", "mount -t tmpfs tmpfs /var/lib; echo booted; exec sleep infinity"})

@@ -29,6 +29,10 @@ type expected struct {
 	Peers   peersList
 	EventID string `json:"event_id"`
 
+	// From release 0.13.0 on, these are the member whose removal waits, and the group "db".
+	Leaving string
+	Group   group
+
 	// Only release 0.2.0 has these, and it has no Limits.
 	Events   map[string]uint64
 	SoloKeys []entry `json:"solo_keys"`
@@ -39,6 +43,15 @@ type peersList struct {
 	Replicas []struct {
 		Name, Zone string
 		PID, Port  int
+	}
+}
+
+// group is the output of "kith explain group NAME".
+type group struct {
+	Slots []struct {
+		Name      string
+		Token     uint64
+		LeadToken uint64 `json:"lead_token"`
 	}
 }
 
@@ -170,7 +183,8 @@ func absolute(t *testing.T, path string) string {
 func (s *shell) checkState(node string, want expected) {
 	s.t.Helper()
 	keys := decode[[]entry](s.t, s.await("ls", "--long", "--json", "--api", s.api(node)))
-	keys = slices.DeleteFunc(keys, func(e entry) bool { return strings.HasPrefix(e.Key, "kith/peers/") }) // the leader's count
+	isCount := func(e entry) bool { return strings.HasPrefix(e.Key, "kith/peers/") } // the leader rewrites these keys
+	keys, want.Keys = slices.DeleteFunc(keys, isCount), slices.DeleteFunc(slices.Clone(want.Keys), isCount)
 	if len(keys) != len(want.Keys) {
 		s.t.Fatalf("%s has the keys %+v, want %+v", node, keys, want.Keys)
 	}
@@ -215,6 +229,9 @@ func (s *shell) checkList(node string, want expected) {
 	if !reflect.DeepEqual(got, want.Peers) {
 		s.t.Errorf("%s has the list %+v, want %+v", node, got, want.Peers)
 	}
+	if want.Leaving != "" && !strings.Contains(s.await("get", "kith/peers/pending", "--api", s.api(node)), want.Leaving) {
+		s.t.Errorf("%s has forgotten that the removal of %s waits", node, want.Leaving)
+	}
 }
 
 // checkProgramData reads the journal and the hub that testdata/stored has written. A browser with
@@ -232,7 +249,8 @@ func (s *shell) checkProgramData(want expected) {
 	}
 }
 
-// checkHolders checks that the clients of the release still hold their locks and shards.
+// checkHolders checks that the clients of the release still hold their locks, their shards and their
+// positions in the group.
 func (s *shell) checkHolders(node string, want expected) {
 	s.t.Helper()
 	type slot struct {
@@ -244,6 +262,13 @@ func (s *shell) checkHolders(node string, want expected) {
 		got := decode[struct{ Slots []slot }](s.t, s.await("explain", "lock", lock, "--json", "--api", s.api(node)))
 		if holder := (slot{"holder-of-" + lock, token}); len(got.Slots) != 1 || got.Slots[0] != holder {
 			s.t.Errorf("%s has %+v in the lock %s, want %+v", node, got.Slots, lock, holder)
+		}
+	}
+
+	if len(want.Group.Slots) > 0 {
+		got := decode[group](s.t, s.await("explain", "group", "db", "--json", "--api", s.api(node)))
+		if !reflect.DeepEqual(got, want.Group) {
+			s.t.Errorf("%s has the group %+v, want %+v", node, got, want.Group)
 		}
 	}
 

@@ -1,4 +1,4 @@
-// Command stored writes or reads the data that only a program can have: a journal with unsaved events,
+// Command stored writes or reads the data that only a program can have: a journal with records after its snapshot,
 // and a hub of package live. testdata/make-state builds it with a release, and the tests with this source.
 //
 //	stored write      prints the ID of the hub's first event, and ends as in a crash

@@ -19,12 +19,10 @@ func main() {
 }
 
 func run(ctx context.Context, r *replica.Replica) error {
-	r.Go(func(ctx context.Context) error {
-		return r.Node().Group("service").Lead(ctx, 1, func(ctx context.Context) error {
-			log.Printf("%s is the leader", r.Node().Name())
-			<-ctx.Done() // do the leader's work here, until ctx ends
-			return nil
-		})
+	r.Lead(r.Node().Group("service"), 1, func(ctx context.Context) error {
+		log.Printf("%s is the leader", r.Node().Name())
+		<-ctx.Done() // do the leader's work here, until ctx ends
+		return nil
 	})
 	return r.Wait() // until SIGTERM or a failure
 }

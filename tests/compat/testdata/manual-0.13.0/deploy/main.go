@@ -13,12 +13,8 @@ import (
 
 func main() {
 	cfg := replica.Config{
-		Node: kith.Config{
-			Dir:         "/var/lib/shop",
-			NoBootstrap: os.Getenv("SHOP_NO_BOOTSTRAP") != "", // step 5
-			Logger:      slog.Default(),
-		},
-		API: httpapi.Config{HealthAddr: ":2034"},
+		Node: kith.Config{Dir: "/var/lib/shop", Logger: slog.Default()},
+		API:  httpapi.Config{HealthAddr: ":2034"},
 	}
 	if seeds := os.Getenv("SHOP_SEEDS"); seeds != "" { // step 3, without a list
 		cfg.Node.Join, cfg.Node.Expect = seeds, 3
@@ -30,6 +26,6 @@ func main() {
 }
 
 func run(ctx context.Context, r *replica.Replica) error {
-	// Add your work here: r.Go for Lead and shards, r.Serve for your HTTP server.
+	// Add your work here, with r.Lead, replica.Each, r.Go and r.Serve.
 	return r.Wait()
 }
