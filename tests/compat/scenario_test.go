@@ -38,7 +38,7 @@ var slips = map[string]slip{
 // TestMixedScenario follows a service with an empty Config through its life, under load: an upgrade,
 // the way back, growth, removals, a replacement and restores. At each step after the upgrade, one
 // machine starts with a bad list. There are never two leaders, no acknowledged write is lost, and
-// kith doctor passes after each correction. It takes 16 minutes, ten of them for the feature level.
+// kith doctor passes after each correction.
 func TestMixedScenario(t *testing.T) {
 	buildPrevious(t)
 	buildMain(t, "ledger", filepath.Join(binDir, previousProgram+".source"), earlierLedger)
@@ -54,7 +54,6 @@ func TestMixedScenario(t *testing.T) {
 				s.grow()
 				s.shrink()
 				s.replace()
-				s.awaitFeatureLevel(7)
 				s.restore("echo")
 				s.restore("delta")
 
@@ -116,7 +115,6 @@ func (s *scenario) upgrade() {
 		}
 	}
 	s.awaitHealth()
-	s.awaitFeatureLevel(6)
 }
 
 // grow adds two machines by lists. First a member has the bad list, and then a new machine.
@@ -277,12 +275,6 @@ func (s *scenario) awaitHealth() {
 			s.t.Fatalf("%s has the members %v, want %v", name, got, s.members)
 		}
 	}
-}
-
-func (s *scenario) awaitFeatureLevel(level int) {
-	s.t.Helper()
-	s.awaitSlowly(fmt.Sprint("the feature level is ", level), func() bool { return s.consensusOf(s.members[0]).FeatureLevel == level })
-	s.awaitWrites(s.members...)
 }
 
 // awaitSlowly waits for a change that the cluster delays by up to ten minutes. A new Raft leader

@@ -24,7 +24,7 @@ func TestOldReleaseIsRefused(t *testing.T) {
 	if err := errors.Join(dial(previous, current), dial(current, previous)); err != nil {
 		t.Errorf("the previous release: %v", err)
 	}
-	if r, ok := errors.AsType[*Refusal](dial(old, current)); !ok || r.Code != CodeVersion || !strings.Contains(r.Text, upgradeAll) {
+	if r, ok := errors.AsType[*Refusal](dial(old, current)); !ok || r.Code != CodeVersion || !strings.Contains(r.Text, UpgradeAdvice) {
 		t.Errorf("the old release gets %+v", r)
 	}
 	if err := dial(current, old); !errors.Is(err, ErrOldRelease) {

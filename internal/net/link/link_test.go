@@ -57,7 +57,7 @@ func TestHandshake(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			if want := (Identity{Cluster: "test", Name: "bravo", Incarnation: 7, Addr: b.Addr(), Sentinels: true}); id != want {
+			if want := (Identity{Cluster: "test", Name: "bravo", Incarnation: 7, Addr: b.Addr()}); id != want {
 				t.Errorf("the peer identified itself as %+v, want %+v", id, want)
 			}
 			if _, err := conn.Write([]byte("hello")); err != nil {

@@ -102,6 +102,8 @@ func (e *env) start(n *envNode) {
 		Incarnation: n.incarnation,
 		Feature:     cmp.Or(e.supports[n.name], state.Feature),
 		OnStream:    func(conn net.Conn, hello link.Hello) { e.serve(n, conn, hello) },
+
+		OldestFeature: min(cmp.Or(e.supports[n.name], state.Feature), state.BaseFeature),
 	})
 	e.check(err)
 	l.Bind(testCluster, n.id)

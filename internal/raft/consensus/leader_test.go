@@ -156,7 +156,7 @@ func (l *testLeader) openSession(incarnation uint64) (id uint64) {
 
 // connect reports a connection and a direct sentinel to member 2, in the given incarnation.
 func (l *testLeader) connect(incarnation uint64) {
-	l.connectWith(link.Identity{Incarnation: incarnation, Sentinels: true}, link.VerdictDirect)
+	l.connectWith(link.Identity{Incarnation: incarnation}, link.VerdictDirect)
 }
 
 // connectWith reports a connection to member 2, and the verdict on the sentinel if one is dialled.

@@ -13,9 +13,10 @@ import (
 // log, its state is older than before the restart.
 func (c *core) HasState() bool { return c.hasState.Load() }
 
-// showState makes HasState true.
+// showState makes HasState true. raftMu is held.
 func (c *core) showState() {
 	if !c.hasState.Load() {
+		c.checkBase()
 		c.hasState.Store(true)
 		c.cfg.Notifier.WakeAll()
 	}

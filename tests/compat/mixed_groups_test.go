@@ -9,28 +9,18 @@ import (
 	"github.com/kith-go/kith/internal/testutil/process"
 )
 
-// testMixedLevels forms a cluster with a node of the earlier release, and one without. Clients of both
-// releases lead a group in turn, and make a fenced write.
-func testMixedLevels(t *testing.T) {
-	for program, level := range map[string]int{previousProgram: 6, "kith": 7} {
-		t.Run(fmt.Sprint(level), func(t *testing.T) {
-			f := newFleet(t)
-			f.startNode("kith", "alpha")
-			f.startNode("kith", "bravo")
-			f.startNode(program, "charlie")
-			for _, name := range nodes {
-				f.await("limits", "--api", f.address(name))
-			}
-
-			f.leadInTurn(previousProgram, "kith", previousProgram)
-			for _, name := range nodes {
-				status := decode[replicaStatus](t, f.await("status", "--json", "--api", f.address(name)))
-				if status.Consensus.FeatureLevel != level {
-					t.Errorf("%s has the feature level %d, want %d", name, status.Consensus.FeatureLevel, level)
-				}
-			}
-		})
+// testMixedGroups forms a cluster with a node of the earlier release. Clients of both releases lead a
+// group in turn, and make a fenced write.
+func testMixedGroups(t *testing.T) {
+	f := newFleet(t)
+	f.startNode("kith", "alpha")
+	f.startNode("kith", "bravo")
+	f.startNode(previousProgram, "charlie")
+	for _, name := range nodes {
+		f.await("limits", "--api", f.address(name))
 	}
+
+	f.leadInTurn(previousProgram, "kith", previousProgram)
 }
 
 // leadInTurn joins a group with each program, through another node each, and then stops one leader
