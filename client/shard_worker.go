@@ -269,7 +269,6 @@ type shardWorker struct {
 	joined   bool // the agent has accepted the worker
 	hangs    journal.Hangs
 	reporter journal.Reporter
-	patches  patchCheck
 
 	ctx     context.Context // ends with the session or the stream
 	end     context.CancelCauseFunc

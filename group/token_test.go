@@ -5,16 +5,11 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 )
 
 func TestTokensGrowByPID(t *testing.T) {
 	withCluster(t, 3, func(t *testing.T, w *testCluster) {
-		raise := &statepb.RaiseFeature{Level: state.LeadTokenFeature}
-		w.cluster.Propose(&statepb.Command{Op: &statepb.Command_RaiseFeature{RaiseFeature: raise}})
-
 		byPID := func(i int) *group.Group { return w.nodes[i].Group("g", group.ByPID(1)) }
 		bravo, charlie, alpha := join(t, byPID(1)), join(t, byPID(2)), join(t, byPID(0))
 		waited, fence := charlie.Token(), kv.IfHeld(charlie)

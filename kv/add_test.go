@@ -10,12 +10,6 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-func newCounterStore(t *testing.T) (*kv.Store, *node) {
-	s, n := newStore(t)
-	raiseFeature(n.Cluster())
-	return s, n
-}
-
 func wantBoundError(t *testing.T, err error, want kv.BoundError) {
 	t.Helper()
 	if got, ok := errors.AsType[*kv.BoundError](err); !ok || *got != want || outcome.Of(err) != outcome.NotDone {
@@ -24,7 +18,7 @@ func wantBoundError(t *testing.T, err error, want kv.BoundError) {
 }
 
 func TestAddKeepsItsWindow(t *testing.T) {
-	s, n := newCounterStore(t)
+	s, n := newStore(t)
 	hit := func() (kv.AddResult, error) { return s.Add(t.Context(), "hits", 1, kv.TTL(time.Minute), kv.AtMost(2)) }
 
 	for range 2 {
@@ -44,7 +38,7 @@ func TestAddKeepsItsWindow(t *testing.T) {
 }
 
 func TestAddGivesTTLToKeysWithoutLifetime(t *testing.T) {
-	s, n := newCounterStore(t)
+	s, n := newStore(t)
 	ctx := t.Context()
 	must(s.Add(ctx, "permanent", 1))
 	must(s.Add(ctx, "permanent", 2, kv.Ephemeral()))
@@ -78,7 +72,7 @@ func TestBounds(t *testing.T) {
 		"highest lower bound":            {-11, []kv.AddOption{kv.AtLeast(-5), kv.AtLeast(0), kv.AtLeast(-9)}, new(int64(0))},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, _ := newCounterStore(t)
+			s, _ := newStore(t)
 			must(s.Add(t.Context(), "n", 10))
 
 			got, err := s.Add(t.Context(), "n", tc.delta, tc.bounds...)
@@ -92,7 +86,7 @@ func TestBounds(t *testing.T) {
 }
 
 func TestAddErrors(t *testing.T) {
-	s, n := newCounterStore(t)
+	s, n := newStore(t)
 	ctx := t.Context()
 	held := must(n.Lock("job").Acquire(ctx))
 	must(s.Add(ctx, "largest", math.MaxInt64, kv.IfHeld(held), kv.IfAbsent()))
@@ -122,7 +116,7 @@ func TestAddErrors(t *testing.T) {
 }
 
 func TestAddInTransaction(t *testing.T) {
-	s, _ := newCounterStore(t)
+	s, _ := newStore(t)
 	ctx := t.Context()
 	stock := must(s.Add(ctx, "stock", 5))
 	sell := kv.Txn().Then(kv.OpAdd("sold", 3, kv.TTL(time.Hour)), kv.OpAdd("stock", -3, kv.AtLeast(0))).Else(kv.OpSet("else", nil))

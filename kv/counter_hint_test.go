@@ -9,7 +9,7 @@ import (
 )
 
 func TestAddSaysWhatSurroundsTheNumber(t *testing.T) {
-	s, _ := newCounterStore(t)
+	s, _ := newStore(t)
 	ctx := t.Context()
 	for value, want := range map[string]string{
 		"57\n":     "newline",

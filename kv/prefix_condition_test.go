@@ -7,17 +7,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
-
-// raiseFeature lets a cluster have conditions on prefixes, and counters.
-func raiseFeature(c *replicatest.Cluster) {
-	c.Propose(&statepb.Command{Op: &statepb.Command_RaiseFeature{RaiseFeature: &statepb.RaiseFeature{Level: state.Feature}}})
-}
 
 // TestUnchangedMatchesModel: the condition never holds after a change of any kind. Without one it
 // holds, unless the history is too short.
@@ -25,7 +18,6 @@ func TestUnchangedMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ctx, history := t.Context(), rapid.SampledFrom([]int{3, 1000}).Draw(t, "history")
 		m := newModel(replicatest.New(&statepb.Limits{HistoryEvents: uint64(history)}))
-		raiseFeature(m.cluster)
 		if err := m.record(nil); err != nil {
 			t.Fatal(err)
 		}
@@ -49,9 +41,8 @@ func TestUnchangedMatchesModel(t *testing.T) {
 }
 
 func TestOnlyOneAddsToEmptyPrefix(t *testing.T) {
-	s, n := newStore(t)
+	s, _ := newStore(t)
 	ctx := t.Context()
-	raiseFeature(n.Cluster())
 	empty := kv.IfUnchanged("jobs/", must(s.List(ctx, "jobs/")).Revision)
 
 	must(s.Set(ctx, "unrelated", nil))
@@ -61,7 +52,7 @@ func TestOnlyOneAddsToEmptyPrefix(t *testing.T) {
 	_, err := s.Set(ctx, "jobs/b", nil, empty)
 	conflict, ok := errors.AsType[*kv.ConflictError](err)
 	if !ok || conflict.Key != "jobs/" || conflict.Actual != first ||
-		!strings.Contains(err.Error(), `wanted no change under "jobs/" since revision 1, but there was one at revision 4`) {
+		!strings.Contains(err.Error(), `wanted no change under "jobs/" since revision 0, but there was one at revision 3`) {
 		t.Errorf("the second: %v", err)
 	}
 
@@ -76,7 +67,6 @@ func TestUnchangedAfterTheHistory(t *testing.T) {
 	n := replicatest.New(&statepb.Limits{HistoryEvents: 1}).Join()
 	defer n.Close()
 	s, ctx := n.KV(), t.Context()
-	raiseFeature(n.Cluster())
 
 	since := must(s.Set(ctx, "n", []byte("1")))
 	must(s.Set(ctx, "other", nil))
@@ -86,14 +76,5 @@ func TestUnchangedAfterTheHistory(t *testing.T) {
 	_, _, err := kv.Typed[int](s, "", nil).Update(ctx, "n", func(n int) (int, error) { return n + 1, nil }, kv.IfUnchanged("n", since))
 	if conflict, ok := errors.AsType[*kv.ConflictError](err); !ok || conflict.Actual != 0 || !strings.Contains(err.Error(), "no longer remembers") {
 		t.Errorf("Update: %v", err)
-	}
-}
-
-func TestUnchangedOnOlderCluster(t *testing.T) {
-	s, _ := newStore(t)
-	_, err := s.Commit(t.Context(), kv.Txn().If(kv.IfUnchanged("jobs/", 0)).Else(kv.OpSet("k", nil)))
-	wantError(t, err, kv.ErrInvalid, outcome.NotDone, "commit")
-	if !strings.Contains(err.Error(), "feature level 3") {
-		t.Errorf("the error: %v", err)
 	}
 }

@@ -4,11 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/raft/replica"
-	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // errChanged means that a round has written nothing, because the key has changed since its read.
@@ -121,32 +116,11 @@ func (u *update) attempt(ctx context.Context, old Entry) (Revision, error) {
 // write is Set with the caller's options. Unless the options include a lifetime, the key keeps the
 // lifetime of the entry old.
 func (u *update) write(ctx context.Context, old Entry, value []byte, unchanged Condition) (Revision, error) {
-	const what = "set"
 	op, conditions := newSet(u.key, value, append([]SetOption{unchanged}, u.options...))
 
-	if given := op.ephemeral || op.encoded.TtlMs != 0; !given && (old.Ephemeral || old.TTL != 0) {
-		err := replica.Read(ctx, u.store.replica, func(m *state.Machine) { keepLifetime(m, op.encoded) })
-		if err != nil {
-			return 0, outcome.With(what, u.key, err, outcome.NotDone)
-		}
-	}
+	given := op.ephemeral || op.encoded.TtlMs != 0
+	op.encoded.KeepLifetime = !given && (old.Ephemeral || old.TTL != 0)
 
-	r, err := u.store.change(ctx, what, u.key, op, conditions)
+	r, err := u.store.change(ctx, "set", u.key, op, conditions)
 	return Revision(r.GetRevision()), err
-}
-
-// keepLifetime makes set keep the lifetime that its key has in m. The write must have a condition on
-// the key's revision.
-//
-// Below state.LifetimeFeature, set repeats the session and the remaining TTL. The key then lasts
-// longer by the time that the write takes to reach the leader.
-func keepLifetime(m *state.Machine, set *statepb.Op) {
-	if m.Cluster().GetFeature() >= state.LifetimeFeature {
-		set.KeepLifetime = true
-		return
-	}
-
-	item, _ := m.Get(set.Key)
-	set.Session = item.Session
-	set.TtlMs = uint64(remaining(item.Expires, m.EstimatedTime()).Milliseconds())
 }

@@ -52,36 +52,33 @@ func draw(all *[]int, event int) int {
 
 // TestStoredEventNeverRunsAgain: the function depends on chance, and the next owner has another one.
 func TestStoredEventNeverRunsAgain(t *testing.T) {
-	for _, noPatches := range []bool{false, true} {
-		for _, events := range []int{1, 70} {
-			withService(t, 1, 1, func(t *testing.T, s *service) {
-				first := s.hold("alpha")
-				first.noPatches.Store(noPatches)
-				m := mustOpen(first, draw)
+	for _, events := range []int{1, 70} {
+		withService(t, 1, 1, func(t *testing.T, s *service) {
+			first := s.hold("alpha")
+			m := mustOpen(first, draw)
 
-				var drawn []int
-				for i := range events {
-					drawn = append(drawn, mustDo(t, m, i, shard.RequestID(fmt.Sprint(i))))
+			var drawn []int
+			for i := range events {
+				drawn = append(drawn, mustDo(t, m, i, shard.RequestID(fmt.Sprint(i))))
+			}
+			wantDrawn := func(all *[]int) {
+				if !slices.Equal(*all, drawn) {
+					t.Errorf("got %v, want %v", *all, drawn)
 				}
-				wantDrawn := func(all *[]int) {
-					if !slices.Equal(*all, drawn) {
-						t.Errorf("got %v, want %v", *all, drawn)
-					}
-				}
-				_, err := m.Do(t.Context(), -1)
-				wantNotDone(t, err, shard.ErrInvalid, "unknown event")
-				m.Read(wantDrawn)
-				first.crash()
+			}
+			_, err := m.Do(t.Context(), -1)
+			wantNotDone(t, err, shard.ErrInvalid, "unknown event")
+			m.Read(wantDrawn)
+			first.crash()
 
-				m = mustOpen(s.hold("alpha"), func(*[]int, int) int { t.Error("the function has run"); return 0 })
-				m.Read(wantDrawn)
-				for i, want := range drawn {
-					if got := mustDo(t, m, i, shard.RequestID(fmt.Sprint(i))); got != want {
-						t.Errorf("request %d has the result %d, and had %d", i, got, want)
-					}
+			m = mustOpen(s.hold("alpha"), func(*[]int, int) int { t.Error("the function has run"); return 0 })
+			m.Read(wantDrawn)
+			for i, want := range drawn {
+				if got := mustDo(t, m, i, shard.RequestID(fmt.Sprint(i))); got != want {
+					t.Errorf("request %d has the result %d, and had %d", i, got, want)
 				}
-			})
-		}
+			}
+		})
 	}
 }
 

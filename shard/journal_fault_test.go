@@ -46,11 +46,10 @@ func (s *service) wantOneGeneration() {
 // TestUnknownOutcomesAreResolved loses the reply to each kind of write. The write has taken effect,
 // or arrives one or several writes later.
 func TestUnknownOutcomesAreResolved(t *testing.T) {
-	for i, delay := range []int{0, 1, 2, 3, 70, 0, 1, 2, 3} {
+	for _, delay := range []int{0, 1, 2, 3, 70} {
 		withService(t, 1, 1, func(t *testing.T, s *service) {
 			s.setJournalLimits(smallTxns)
 			first := s.hold("alpha")
-			first.noPatches.Store(i > 4)
 
 			writes, seen, late := 0, make(map[string]bool), make(map[int]func() (kv.TxnResult, error))
 			first.intercept = func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {

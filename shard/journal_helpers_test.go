@@ -35,11 +35,10 @@ type notesJournal = shard.Journal[notes, string]
 // heldShard is the only shard of a set, which a test owns until it calls release.
 type heldShard struct {
 	*shard.Shard
-	t         *testing.T
-	ctx       context.Context
-	release   func() error
-	crashed   atomic.Bool
-	noPatches atomic.Bool // as below state.PatchFeature
+	t       *testing.T
+	ctx     context.Context
+	release func() error
+	crashed atomic.Bool
 
 	// intercept, if not nil, gets each transaction of the journal, and the function that sends it.
 	intercept func(t journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error)
@@ -68,7 +67,6 @@ func (h *heldShard) crash() {
 func (h *heldShard) JournalHost() journal.Host {
 	host := h.Shard.JournalHost()
 	host.Store = interceptedStore{host.Store, h}
-	host.AllowsPatches = func() bool { return !h.noPatches.Load() }
 	return host
 }
 

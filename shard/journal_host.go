@@ -31,20 +31,19 @@ func (s *Shard) JournalHost() journal.Host {
 	}
 
 	return journal.Host{
-		Set:           s.set.name,
-		Count:         s.set.count,
-		Index:         s.index,
-		Fence:         s,
-		Store:         store,
-		Untouched:     store.Untouched,
-		Log:           s.set.manager.log,
-		Late:          s.set.manager.late,
-		Context:       s.ctx,
-		GiveUp:        s.cancel,
-		Guard:         &s.journal,
-		Hangs:         &server.hangs,
-		Reporter:      &server.reporter,
-		AllowsPatches: store.allowsPatches,
+		Set:       s.set.name,
+		Count:     s.set.count,
+		Index:     s.index,
+		Fence:     s,
+		Store:     store,
+		Untouched: store.Untouched,
+		Log:       s.set.manager.log,
+		Late:      s.set.manager.late,
+		Context:   s.ctx,
+		GiveUp:    s.cancel,
+		Guard:     &s.journal,
+		Hangs:     &server.hangs,
+		Reporter:  &server.reporter,
 		Serve: func(requests journal.Handler, others transport.Handler) error {
 			s.journal.SetHandler(requests)
 			s.Handle(others)
@@ -203,11 +202,6 @@ func (s journalStore) Untouched(t journal.Txn, at kv.Revision, n int) (untouched
 		untouched = n == 0
 	})
 	return untouched
-}
-
-func (s journalStore) allowsPatches() (allowed bool) {
-	_ = s.replica.View(func(m *state.Machine) { allowed = m.Cluster().GetFeature() >= state.PatchFeature }) // the write reports that error
-	return allowed
 }
 
 func (s journalStore) Limits(context.Context) (limits journal.Limits, _ error) {

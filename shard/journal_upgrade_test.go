@@ -6,10 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -104,16 +102,13 @@ func TestReshardReplaysStoredEvents(t *testing.T) {
 	})
 }
 
-func TestPatchesBeginWithTheirFeatureLevel(t *testing.T) {
+// The first patch marks the journal with format 2, which releases that store events refuse.
+func TestFirstPatchChangesFormat(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
+		s.storeEvents(`"a"`)
 		held := s.hold("alpha")
-		held.noPatches.Store(true)
 		j := held.open()
-		for _, note := range []string{"a", "b"} {
-			if appendNotes(t, j, note); s.records() != 0 {
-				t.Fatal("a record below the level")
-			}
-		}
+		wantNotes(t, j, "a")
 
 		wantFormat := func(format string) {
 			t.Helper()
@@ -123,42 +118,11 @@ func TestPatchesBeginWithTheirFeatureLevel(t *testing.T) {
 		}
 		wantFormat("format=1")
 
-		held.noPatches.Store(false)
-		appendNotes(t, j, "c")
+		appendNotes(t, j, "b")
 		wantFormat("format=2")
 		if held.crash(); s.records() != 1 {
 			t.Errorf("%d records, want 1", s.records())
 		}
-		wantNotes(t, s.hold("alpha").open(), "a", "b", "c")
-	})
-}
-
-// TestSnapshotsBelowTheLevelDoNotRepeatOldResults: those would outweigh a small state by far.
-func TestSnapshotsBelowTheLevelDoNotRepeatOldResults(t *testing.T) {
-	const events, kept = 600, 400
-	withService(t, 1, 1, func(t *testing.T, s *service) {
-		held, written := s.hold("alpha"), 0
-		held.noPatches.Store(true)
-		held.intercept = func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
-			for _, op := range txn.Ops {
-				written += len(op.Value)
-			}
-			return send()
-		}
-
-		m, ids := held.openTally(shard.KeepRequests(time.Hour, kept)), manyNotes(events)
-		for i, id := range ids {
-			wantResult(t, m, id, i+1)
-		}
-		held.crash()
-		if f := s.export(); written > 1000*events || s.records() != 0 || len(f.Results) > kept+100 {
-			t.Errorf("%d bytes for each event, %d records and %d results", written/events, s.records(), len(f.Results))
-		}
-
-		m = s.hold("alpha").openTally()
-		for i := events - kept; i < events; i++ {
-			wantResult(t, m, ids[i], i+1)
-		}
-		wantResult(t, m, "new", events+1)
+		wantNotes(t, s.hold("alpha").open(), "a", "b")
 	})
 }

@@ -122,8 +122,7 @@ func (f FloatingIP) Leader(node Node, fn func(context.Context) error) func(conte
 func (f FloatingIP) follow(ctx context.Context, node Node, port string) error {
 	ctx, cancel := context.WithTimeout(ctx, associateTimeout)
 	defer cancel()
-	// The revision of a write that only the leader can make grows with each leader. With
-	// group.ByPID, the member's own token grows with each leader only from feature level 7 on.
+	// The revision of a write that only the leader can make grows with each leader.
 	token, err := node.KV().Set(ctx, keyPrefix+f.Address, []byte(node.Name()), kv.IfHeld(group.MemberOf(ctx)))
 	if err != nil {
 		return err

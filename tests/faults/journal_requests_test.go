@@ -129,16 +129,14 @@ type ticket struct {
 }
 
 // serveTickets returns the function of a release. Each release draws other codes, of another length.
-// Its owners show their states to history, and a quarter of the releases store only snapshots.
+// Its owners show their states to history.
 func serveTickets[S interface {
 	shard.Owned
 	Draining() <-chan struct{}
 }](release uint64, history *requestHistory) func(context.Context, S) error {
 	return func(ctx context.Context, s S) error {
 		host := s.JournalHost()
-		if host.MinRecords = 8; release%4 == 0 {
-			host.AllowsPatches = func() bool { return false }
-		}
+		host.MinRecords = 8
 
 		codes := rand.New(rand.NewPCG(release, uint64(host.Index)))
 		m, err := shard.OpenMachine(ctx, ownedHost(host), func(all *[]ticket, id int) ticket {

@@ -52,7 +52,6 @@ func (j *Journal[State, Event]) attempt(batch []*pending[Event]) error {
 		return lost(j.host.Context)
 	}
 
-	patches := j.host.AllowsPatches() // may block, so readers must not wait for it
 	j.gate.close()
 	defer j.gate.open()
 
@@ -60,7 +59,7 @@ func (j *Journal[State, Event]) attempt(batch []*pending[Event]) error {
 		e, failed, err := j.applyAll(batch)
 		switch {
 		case err == nil:
-			if err = j.commit(e, receiptsOf(batch), patches); err == nil {
+			if err = j.commit(e, receiptsOf(batch)); err == nil {
 				return nil
 			}
 		case failed < len(batch):
@@ -114,8 +113,8 @@ func (j *Journal[State, Event]) applyAll(batch []*pending[Event]) (_ encodedStat
 }
 
 // commit stores the effect of a batch, and makes e the current state.
-func (j *Journal[State, Event]) commit(e encodedState[State], receipts []*receipt, patches bool) error {
-	if err := j.store(e.text, receipts, patches); err != nil {
+func (j *Journal[State, Event]) commit(e encodedState[State], receipts []*receipt) error {
+	if err := j.store(e.text, receipts); err != nil {
 		return err
 	}
 

@@ -32,9 +32,6 @@ type Host struct {
 	Context context.Context
 	GiveUp  context.CancelCauseFunc
 
-	// AllowsPatches reports whether the cluster is known to have state.PatchFeature. It may block.
-	AllowsPatches func() bool
-
 	Guard    *Guard
 	Hangs    *Hangs
 	Reporter *Reporter

@@ -40,10 +40,9 @@ type Journal[State, Event any] struct {
 	log      *log
 	text     []byte // the JSON of the state before the current batch; nil if there is none
 	requests *requests
-	batches  int  // that this owner has stored
-	crowded  bool // a snapshot is due, and does not fit into the quota
-	postpone int  // no snapshot is tried with fewer records
-	amended  amendments
+	batches  int      // that this owner has stored
+	crowded  bool     // a snapshot is due, and does not fit into the quota
+	postpone int      // no snapshot is tried with fewer records
 	reports  []Report // that are not stored yet
 }
 

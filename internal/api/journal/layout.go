@@ -69,7 +69,7 @@ type head struct {
 	generation uint64
 	bytes      int
 	checksum   uint32
-	patches    bool // the records are patches, so 0.12.0 must refuse the journal
+	patches    bool // the journal has format 2: its records are patches
 }
 
 func headOf(generation uint64, snapshot []byte) head {

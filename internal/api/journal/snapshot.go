@@ -13,14 +13,9 @@ var borrow = Op{Kind: OpGet, Key: "kith/reserve"}
 
 // store makes text the stored state, and adds receipts. It writes a record if it can, and otherwise
 // a snapshot. A snapshot has no size limit, and needs no room in the quota unless the state has
-// grown. patches is the answer of Host.AllowsPatches.
-func (j *Journal[State, Event]) store(text []byte, added []*receipt, patches bool) error {
-	if !patches {
-		if err := j.amendSnapshot(text, added); !hasNoRoom(err) {
-			return err
-		}
-	}
-	if !patches || j.log.hasEvents() {
+// grown.
+func (j *Journal[State, Event]) store(text []byte, added []*receipt) error {
+	if j.log.hasEvents() {
 		return j.writeSnapshot(text, added)
 	}
 

@@ -38,7 +38,7 @@ func New(limits *statepb.Limits) *Cluster {
 
 func (c *Cluster) bootstrap() *state.Machine {
 	first := &statepb.Cluster{
-		Id: "c", Feature: 1, Limits: c.limits, NextMember: uint64(len(names)) + 1, Configuration: &statepb.Configuration{Index: 1},
+		Id: "c", Feature: state.Feature, Limits: c.limits, NextMember: uint64(len(names)) + 1, Configuration: &statepb.Configuration{Index: 1},
 	}
 	for i, name := range names {
 		first.Members = append(first.Members, &statepb.Member{RaftId: uint64(i + 1), Name: name, Pid: uint32(i + 1)})
