@@ -154,11 +154,6 @@ func (c *Client) ListSizes(ctx context.Context, prefix, delimiter, after string,
 	if _, err := c.decode(ctx, r, &l); err != nil {
 		return Listing{}, err
 	}
-
-	for i := range l.Entries {
-		e := &l.Entries[i]
-		e.Size, e.Value = max(e.Size, len(e.Value)), nil // an agent of 0.12.0 sends the values
-	}
 	return l, nil
 }
 

@@ -64,7 +64,6 @@ func TestFramesStay(t *testing.T) {
 	}
 
 	// These have optional fields.
-	e.begin(frameAdmitted).admission(admission{takesForms: true})
 	e.begin(frameRequest).request(headWithForm())
 	for _, kind := range []error{os.ErrDeadlineExceeded, io.ErrUnexpectedEOF, gzip.ErrHeader} {
 		e.begin(frameBodyError).bodyFailure(bodyFailure{err: &readError{"text", kind}, canceled: true})

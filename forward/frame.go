@@ -13,7 +13,7 @@ import (
 type frameKind byte
 
 const (
-	frameAdmitted      frameKind = 1 + iota // to the entry: an admission; a refusal resets the stream instead
+	frameAdmitted      frameKind = 1 + iota // to the entry, without a payload; a refusal resets the stream instead
 	frameRequest                            // from the entry: see encoder.request
 	frameData                               // both ways: a part of a body
 	frameEnd                                // both ways: the end of a body, and the trailers

@@ -81,7 +81,7 @@ func (n *localNode) serveStream(ctx context.Context, stream *transport.Stream) e
 
 // accept tells the forwarding node that the request is admitted, and then reads the request.
 func (w *streamWriter) accept() error {
-	w.frame(frameAdmitted).admission(admission{takesForms: true, takesHangUps: true})
+	w.frame(frameAdmitted)
 	if err := w.send(); err != nil {
 		return err
 	}

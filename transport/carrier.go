@@ -27,8 +27,7 @@ const (
 	// roundInterval is the shortest time between two rounds of a carrier.
 	roundInterval = time.Second
 	// quietHeader accompanies hasCarried. It says for how many milliseconds the node has carried
-	// nothing. A subscription that began within that time has missed nothing. Release 0.12.0 does not
-	// send this header.
+	// nothing. A subscription that began within that time has missed nothing.
 	quietHeader = "quiet"
 )
 

@@ -24,8 +24,7 @@ const (
 	maxRouted, maxRoutedEach = 16 << 10, 1 << 10
 
 	// subjectRouted marks a request that a node makes for a client; routedHeader has the real
-	// subject. Without this mark, a node on 0.12.0 would mistake the routing node for the sender. Such
-	// a node has no handler for subjectRouted, so it refuses the request.
+	// subject. Without this mark, the receiver would mistake the routing node for the sender.
 	subjectRouted = "kith.routed"
 	routedHeader  = "subject"
 
@@ -134,11 +133,7 @@ func (m *Messenger) isRouted(ctx context.Context) bool {
 // requestRouted is like request, for a call that the router makes. The peer's handler sees a client
 // as the sender.
 func (c *peerConn) requestRouted(ctx context.Context, r Message) (a answer, sent bool) {
-	a, sent = c.request(ctx, Message{Subject: subjectRouted, Header: Header{routedHeader: r.Subject}, Body: r.Body})
-	if e, ok := errors.AsType[*outcome.Error](a.err); ok && e.Err == ErrNoHandler && e.Hint == "" {
-		a.err = notDone(ErrNoHandler, "the node has no such handler, or runs 0.12.0, which takes no routed requests")
-	}
-	return a, sent
+	return c.request(ctx, Message{Subject: subjectRouted, Header: Header{routedHeader: r.Subject}, Body: r.Body})
 }
 
 // plainCodes are the codes of kith's own errors, as in the HTTP API. The first match applies.

@@ -118,8 +118,7 @@ func TestPlainChoosesAsCall(t *testing.T) {
 	})
 }
 
-// TestRoutedCallStaysAClients: no handler takes a routed request for a node's. 0.12.0, which would,
-// sees only a subject for which it has no handler.
+// TestRoutedCallStaysAClients: no handler takes a routed request for a node's.
 func TestRoutedCallStaysAClients(t *testing.T) {
 	vouch := func(next Caller) Caller {
 		return func(ctx context.Context, peer string, r Message) (Message, error) {

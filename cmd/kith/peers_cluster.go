@@ -267,24 +267,15 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 }
 
 // remove removes peers in one edit, so that no work moves from one of them to another.
-func (l *localAgent) remove(ctx context.Context, removed []*peers.Peer) (list client.Peers, err error) {
+func (l *localAgent) remove(ctx context.Context, removed []*peers.Peer) (client.Peers, error) {
 	var names []string
 	for _, p := range removed {
 		names = append(names, p.Name)
 	}
 
-	step := len(names)
-	if strings.HasPrefix(l.status.Version, "0.12.") { // release 0.12 takes one name, and moves no work
-		step = 1
-	}
-	for batch := range slices.Chunk(names, step) {
-		if err == nil {
-			ctx, cancel := l.editContext(ctx)
-			list, err = l.client.RemovePeers(ctx, batch[0], batch[1:]...)
-			cancel()
-		}
-	}
-	return list, err
+	ctx, cancel := l.editContext(ctx)
+	defer cancel()
+	return l.client.RemovePeers(ctx, names[0], names[1:]...)
 }
 
 // editCluster changes the list of the agent's cluster, without editing a file.

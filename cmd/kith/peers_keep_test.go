@@ -51,13 +51,6 @@ func TestPeersKeepWaitsForVotes(t *testing.T) {
 type editCounter struct {
 	*kith.Node
 	removals atomic.Int32
-	version  string
-}
-
-func (n *editCounter) Status() kith.Status {
-	s := n.Node.Status()
-	s.Version = n.version
-	return s
 }
 
 func (n *editCounter) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
@@ -75,11 +68,9 @@ func (n *editCounter) EditPeers(ctx context.Context, edit func(*peers.Peers) err
 
 func TestPeersKeepIsOneEdit(t *testing.T) {
 	long.Test(t)
-	for version, want := range map[string]int32{kith.Version: 1, "0.12.0": 2} {
-		alpha := &editCounter{Node: kithtest.Start(t, 3, kithtest.Options{}).Node("alpha"), version: version}
-		cli(t, "peers", "keep", "alpha", "--api", serveNode(t, alpha)).want(t, exitOK, "- bravo", "- charlie")
-		if _, agreed, _ := alpha.PeersLists(); alpha.removals.Load() != want || len(agreed.Peers) != 1 {
-			t.Errorf("on %s, %d edits have left %v", version, alpha.removals.Load(), agreed)
-		}
+	alpha := &editCounter{Node: kithtest.Start(t, 3, kithtest.Options{}).Node("alpha")}
+	cli(t, "peers", "keep", "alpha", "--api", serveNode(t, alpha)).want(t, exitOK, "- bravo", "- charlie")
+	if _, agreed, _ := alpha.PeersLists(); alpha.removals.Load() != 1 || len(agreed.Peers) != 1 {
+		t.Errorf("%d edits have left %v", alpha.removals.Load(), agreed)
 	}
 }

@@ -22,8 +22,6 @@ import (
 const (
 	// maxVisitors is the usual maximum of voters.
 	maxVisitors = 5
-	// visitFeature is the first feature level that supports visits.
-	visitFeature = 7
 	// visitTimeout limits a visit. The pause between two rounds of visits doubles. A round and a pause
 	// together are shorter than the time for which the visited node counts a call as evidence.
 	visitTimeout  = 3 * time.Second
@@ -46,7 +44,7 @@ func (k Keeper) livePeers(list *peers.Peers) (live []livePeer) {
 
 	members := k.Raft.Status().Members
 	for _, p := range list.Sorted() {
-		if m, _ := k.Gossip.Member(p.Name); m.Status == membership.StatusAlive && m.Feature >= visitFeature {
+		if m, _ := k.Gossip.Member(p.Name); m.Status == membership.StatusAlive {
 			isMember := slices.ContainsFunc(members, func(m kithtype.ConsensusMember) bool { return m.Name == p.Name })
 			live = append(live, livePeer{p, m, isMember})
 		}

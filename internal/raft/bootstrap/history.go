@@ -57,8 +57,7 @@ type View struct {
 	// observer has a leader.
 	Observes  string `json:"observes,omitempty"`
 	HasLeader bool   `json:"has_leader,omitempty"`
-	// Leaderless means that a member follows no leader. A member of release 0.12.0 does not report
-	// that, and so counts as having one.
+	// Leaderless means that a member follows no leader.
 	Leaderless bool `json:"leaderless,omitempty"`
 }
 

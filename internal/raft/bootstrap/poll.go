@@ -247,7 +247,7 @@ func (b *Bootstrapper) report() report {
 	case b.id.mayJoin():
 		now := time.Now()
 		if rep.Why = b.excuse(); rep.Why == alone {
-			rep.Why = forbidden // release 0.12.0 knows no other excuse that lets it form a cluster
+			rep.Why = forbidden // to other nodes, both mean that this node knows of no cluster
 		}
 		if b.id.Seen != "" || b.evidence.expected(now) || b.contradicted() {
 			rep.Why = knowsCluster

@@ -12,7 +12,7 @@ import (
 
 // planAlone returns the next plan of the only worker of a set of two shards. Its last plan has this ledger.
 func planAlone(l record.Ledger, valueBytes uint64) *record.Plan {
-	self, now := record.Worker{Node: "alpha", Count: 2, Weight: 1, Reports: true, Compares: true}, time.Now()
+	self, now := record.Worker{Node: "alpha", Count: 2, Weight: 1}, time.Now()
 	c := heldBy(0, 0)
 	c.Workers, c.ValueBytes = []*state.Slot{{Token: 1, Revision: 1, Data: record.Encode(self)}}, valueBytes
 

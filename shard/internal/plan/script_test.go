@@ -119,7 +119,7 @@ func (s *script) changeGroup(t *testing.T, event *datadriven.TestData, node stri
 
 	switch event.Cmd {
 	case "join":
-		w := record.Worker{Node: node, Count: scriptShards, Weight: 1, Compares: true, Resumes: event.HasArg("resumes")}
+		w := record.Worker{Node: node, Count: scriptShards, Weight: 1, Resumes: event.HasArg("resumes")}
 		scan("min", &w.Min)
 		scan("count", &w.Count)
 		in.Workers = append(in.Workers, &state.Slot{Token: in.Revision, Revision: in.Revision, Data: record.Encode(w)})

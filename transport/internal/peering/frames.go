@@ -35,12 +35,11 @@ func hasBody(kind byte) bool {
 }
 
 const (
-	// wireVersion is part of hello and welcome. Later versions may append fields to them.
+	// wireVersion is part of hello and welcome. Later versions may append fields to them. Release
+	// 0.13.0 appends the byte 1, which has no meaning.
 	wireVersion = 1
 	// MaxName is the maximum length of a name in a greeting, in bytes.
 	MaxName = 255
-	// flagExtended ends every greeting. Without it, release 0.12.0 sends no kind from FrameBulk on.
-	flagExtended = 1
 )
 
 // Reason says why a connection was refused. Programs use this code, and the refusal also has a text
@@ -75,12 +74,12 @@ type Greeting struct {
 // AppendHello appends a hello to dst.
 func AppendHello(dst []byte, g Greeting) []byte {
 	dst = appendName(appendGreeting(dst, FrameHello, g), g.To)
-	return append(appendName(dst, g.ClusterID), flagExtended)
+	return appendName(dst, g.ClusterID)
 }
 
 // AppendWelcome appends a welcome to dst.
 func AppendWelcome(dst []byte, g Greeting) []byte {
-	return append(appendGreeting(dst, FrameWelcome, g), flagExtended)
+	return appendGreeting(dst, FrameWelcome, g)
 }
 
 func appendGreeting(dst []byte, kind byte, g Greeting) []byte {

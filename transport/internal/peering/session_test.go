@@ -229,10 +229,7 @@ func TestGreetings(t *testing.T) {
 	if got, err := ParseGreeting(AppendWelcome(nil, want)); got != want || err != nil {
 		t.Errorf("welcome: %+v, %v", got, err)
 	}
-	if !bytes.HasSuffix(hello, []byte("bravo\x00\x01")) || !bytes.HasSuffix(AppendWelcome(nil, want), []byte("lpha\x01")) {
-		t.Errorf("a greeting lacks the flags that release 0.12.0 reads: %q", hello)
-	}
-	for n := range len(hello) - 2 { // the cluster ID and the flags are not required
+	for n := range len(hello) - 1 { // the cluster ID is not required
 		if _, err := ParseGreeting(hello[:n]); !errors.Is(err, errFrame) {
 			t.Errorf("the first %d bytes: %v", n, err)
 		}

@@ -26,7 +26,6 @@ type call struct {
 	host        string
 	at          netip.AddrPort
 	messagePort uint16
-	assumed     bool // the caller runs release 0.12.0, which names no address
 }
 
 // entry is what the list says about this node.
@@ -120,7 +119,7 @@ func (s situation) usesEntry(c call) bool {
 	if e.MessagePort != s.current.MessagePort && e.MessagePort != c.messagePort && len(s.visitors) > 0 {
 		return false
 	}
-	return c.at == e.Control || e.host != "" && (c.host == e.host || c.assumed) && c.at.Port() == e.Control.Port()
+	return c.at == e.Control || e.host != "" && c.host == e.host && c.at.Port() == e.Control.Port()
 }
 
 // isShutOut reports whether a call is from a visitor that was away when the node moved to its entry,
@@ -140,7 +139,7 @@ func (s situation) addressOf(c call) (_ Address, ok bool) {
 	}
 
 	switch {
-	case c.assumed || c.at.Port() != ports.Control.Port() || !ip.IsGlobalUnicast():
+	case c.at.Port() != ports.Control.Port() || !ip.IsGlobalUnicast():
 	case s.pinned:
 		ok = ip == s.current.Control.Addr()
 	default:

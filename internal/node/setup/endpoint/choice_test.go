@@ -29,9 +29,6 @@ func TestChoose(t *testing.T) {
 		}
 	}
 	by := func(callers, at string) edit { return calls(callers, at, "", 0) }
-	old := func(at string) edit {
-		return func(s *situation) { s.calls = append(s.calls, call{from: "b", at: address(at).Control, assumed: true}) }
-	}
 	alone := func(s *situation) { s.visitors = nil }
 	pinned := func(s *situation) { s.pinned = true }
 	joined := func(s *situation) { s.stated = false }
@@ -52,8 +49,6 @@ func TestChoose(t *testing.T) {
 		"an entry behind NAT":              {[]edit{listed(nat), by("b c", nat)}, nat, true},
 		"no visitor, and no call":          {[]edit{listed(second), alone}, home, false},
 		"no visitor, and a call":           {[]edit{listed(second), alone, by("x", second)}, second, false},
-		"0.12.0 calls at the entry":        {[]edit{listed(second), alone, old(home), old(second)}, second, false},
-		"0.12.0 calls through NAT":         {[]edit{listed(nat), at(nat), alone, old(home)}, nat, false},
 		"a visitor returns":                {[]edit{listed(second), at(second), by("b", second), by("c", home)}, home, false},
 		"that visitor gets through":        {[]edit{listed(second), at(second), by("b c", second), by("c", home)}, second, false},
 		"another node has an old list":     {[]edit{listed(second), at(second), by("b", second), by("x", home)}, second, false},

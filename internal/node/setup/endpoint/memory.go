@@ -18,8 +18,7 @@ type Memory struct {
 	Machine []netip.Addr `json:"machine,omitempty"`
 	// Confirmed is the control address at which this node was last called, if its list states addresses.
 	Confirmed netip.AddrPort `json:"confirmed,omitzero"`
-	// MessagePort and Advertise are the node's message port and Config.Advertise at that time. Release
-	// 0.12.0 drops both.
+	// MessagePort and Advertise are the node's message port and Config.Advertise at that time.
 	MessagePort uint16 `json:"message_port,omitempty"`
 	Advertise   string `json:"advertise,omitempty"`
 	// Answered has the control addresses at which its peers have last answered, by name.

@@ -142,7 +142,7 @@ func TestStartWithChangedEntry(t *testing.T) {
 	})
 }
 
-// The machine loses the address of a node that has joined. Callers on 0.12.0 do not say where they reach it.
+// The machine loses the address of a node that has joined.
 func TestNextAfterLoss(t *testing.T) {
 	withNetwork(t, func(t *testing.T, network *memnet.Network) {
 		cfg, list := machine(network, 1), listAt(1, 2)
@@ -154,10 +154,8 @@ func TestNextAfterLoss(t *testing.T) {
 		}
 
 		e.Listening(t.Context(), netip.AddrPortFrom(addr(1), 8000), 7000)
-		next := func() endpoint.Step {
-			e.NoteCall(link.Hello{Name: "bravo", RaftID: 2, To: "alpha", Purpose: link.Raft})
-			return e.Next(t.Context(), list, nil, addr(9))
-		}
+		e.NoteCall(link.Hello{Name: "bravo", RaftID: 2, To: "alpha", At: netip.AddrPortFrom(addr(1), 8000), Purpose: link.Raft})
+		next := func() endpoint.Step { return e.Next(t.Context(), list, nil, addr(9)) }
 		if step := next(); step.Control.Addr() != addr(1) || !step.Confirms {
 			t.Errorf("before the loss, the step is %+v", step)
 		}

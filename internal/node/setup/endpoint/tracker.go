@@ -61,16 +61,7 @@ func (e *Endpoint) NoteCall(h link.Hello) {
 	if h.RaftID != 0 {
 		c.from = h.Name
 	}
-	if !c.at.IsValid() { // behind NAT, only the advertised address can have been dialled
-		c.at, c.assumed = t.current.Control, true
-		t.note(c)
-		c.at = h.Local
-	}
-	t.note(c)
-}
 
-// note records a call. mu is held.
-func (t *tracker) note(c call) {
 	if _, known := t.calls[c]; !known {
 		if len(t.calls) >= maxCalls {
 			return
@@ -179,7 +170,7 @@ func (t *tracker) describe(s *situation, list *peers.Peers) {
 			return time.Since(last) > callTime
 		}
 		_, unlisted := list.Get(c.from)
-		return justLost || s.lost && c.assumed || c.from != "" && unlisted != nil
+		return justLost || c.from != "" && unlisted != nil
 	})
 	s.calls = slices.SortedFunc(maps.Keys(t.calls), func(a, b call) int { return a.at.Compare(b.at) })
 }
