@@ -68,6 +68,12 @@ func (c *cipher) seal(dst []byte, flags byte, frame []byte) []byte {
 	return c.sealer.Seal(dst, nonce[len(nonce)-c.sealer.NonceSize():], c.plaintext, nil)
 }
 
+// openFrame is like open, but returns the flags as a header.
+func (c *cipher) openFrame(sealed []byte) (header, []byte, error) {
+	flags, frame, err := c.open(sealed)
+	return header{more: flags&sealedMore != 0, command: flags&sealedCommand != 0, size: len(frame)}, frame, err
+}
+
 // open decrypts a frame. The result is valid until the next call.
 func (c *cipher) open(sealed []byte) (flags byte, frame []byte, err error) {
 	if len(sealed) < messageOverhead || string(sealed[:len(messageName)]) != messageName {

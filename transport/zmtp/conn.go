@@ -198,11 +198,10 @@ func (c *conn) receiveSealed(outer header, frames int) (h header, err error) {
 	if err != nil {
 		return h, err
 	}
-	flags, frame, err := c.cipher.open(sealed)
+	h, frame, err := c.cipher.openFrame(sealed)
 	if err != nil {
 		return h, err
 	}
-	h = header{more: flags&sealedMore != 0, command: flags&sealedCommand != 0, size: len(frame)}
 	if h.command || frames == 0 {
 		return h, c.deliver(h, frame)
 	}

@@ -85,6 +85,24 @@ type curveClient struct {
 	cipher *cipher
 }
 
+// handshake sends this side's metadata, and returns the server's. exchange sends a command, and
+// returns the content of the answer.
+func (c *curveClient) handshake(exchange func(command []byte, answer string) ([]byte, error), metadata []byte) ([]byte, error) {
+	welcome, err := exchange(c.hello(), "WELCOME")
+	if err != nil {
+		return nil, err
+	}
+	initiate, err := c.initiate(welcome, metadata)
+	if err != nil {
+		return nil, err
+	}
+	ready, err := exchange(initiate, "READY")
+	if err != nil {
+		return nil, err
+	}
+	return c.ready(ready)
+}
+
 func (c *curveClient) hello() []byte {
 	c.now = newKeyPair()
 	nonce := shortNonce("CurveZMQHELLO---", 1)
