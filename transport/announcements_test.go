@@ -10,25 +10,26 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
+
+// hubAddress is the first address of a network.
+var hubAddress = transport.Address{Name: "hub", Endpoint: "tcp://10.0.0.1:7318"}
 
 // withPair runs a test with two connected nodes in virtual time. In a fleet, "edge" is not a hub.
 func withPair(t *testing.T, fleet bool, hub, edge transport.Limits, test func(*testing.T, nodes)) {
 	synctest.Test(t, func(t *testing.T) {
-		network, n := inproc.New(inproc.Options{}), nodes{}
+		network, n := engines.New(t), nodes{}
+		routes := []transport.Route{{Address: network.Address("hub")}, {Address: network.Address("edge"), OnDemand: fleet}}
 		for name, limits := range map[string]transport.Limits{"hub": hub, "edge": edge} {
-			m, err := transport.New(transport.Config{Name: name, Engine: network.Engine("mem:" + name), Limits: limits})
+			m, err := transport.New(transport.Config{Name: name, Engine: network.Engine(name), Limits: limits})
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = m.Close() })
 
-			m.SetRoutes([]transport.Route{
-				{Name: "hub", Endpoint: "mem:hub"},
-				{Name: "edge", Endpoint: "mem:edge", OnDemand: fleet},
-			})
+			m.SetRoutes(routes)
 			n[name] = m
 		}
 
@@ -241,7 +242,7 @@ func TestSubscriptionBeforeRoutesBeginsWithReady(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n["edge"].SetRoutes([]transport.Route{{Name: "hub", Endpoint: "mem:hub"}})
+		n["edge"].SetRoutes([]transport.Route{{Address: hubAddress}})
 		if err := s.Ready(t.Context()); err != nil {
 			t.Fatal(err)
 		}

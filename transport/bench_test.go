@@ -8,18 +8,22 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
 // pair returns two messengers that are connected.
-func pair(tb testing.TB, o inproc.Options) (alpha, bravo *transport.Messenger) {
+func pair(tb testing.TB) (alpha, bravo *transport.Messenger) {
 	tb.Helper()
-	network := inproc.New(o)
+	return pairIn(tb, engines.New(tb))
+}
+
+func pairIn(tb testing.TB, network *engines.Network) (alpha, bravo *transport.Messenger) {
+	tb.Helper()
 	var both []*transport.Messenger
-	list := []transport.Address{{Name: "alpha", Endpoint: "mem:alpha"}, {Name: "bravo", Endpoint: "mem:bravo"}}
+	list := []transport.Address{network.Address("alpha"), network.Address("bravo")}
 	for _, a := range list {
-		m, err := transport.New(transport.Config{Name: a.Name, Engine: network.Engine(a.Endpoint)})
+		m, err := transport.New(transport.Config{Name: a.Name, Engine: network.Engine(a.Name)})
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -40,7 +44,7 @@ func pair(tb testing.TB, o inproc.Options) (alpha, bravo *transport.Messenger) {
 func BenchmarkRequest(b *testing.B) {
 	for _, callers := range []int{1, 64, 512} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
-			alpha, bravo := pair(b, inproc.Options{})
+			alpha, bravo := pair(b)
 			if err := bravo.Handle("echo", echo, transport.Concurrency(1024)); err != nil {
 				b.Fatal(err)
 			}
@@ -67,7 +71,7 @@ func BenchmarkRequest(b *testing.B) {
 }
 
 func BenchmarkPublish(b *testing.B) {
-	alpha, bravo := pair(b, inproc.Options{})
+	alpha, bravo := pair(b)
 	s, err := bravo.Subscribe("t", transport.Buffer(1<<20))
 	if err == nil {
 		err = s.Ready(b.Context())
@@ -96,7 +100,7 @@ func BenchmarkPublish(b *testing.B) {
 }
 
 func BenchmarkStream(b *testing.B) {
-	alpha, bravo := pair(b, inproc.Options{})
+	alpha, bravo := pair(b)
 	err := bravo.HandleStream("sink", func(_ context.Context, s *transport.Stream) error {
 		_, err := io.Copy(io.Discard, s)
 		return err
@@ -121,11 +125,9 @@ func BenchmarkStream(b *testing.B) {
 func BenchmarkCall(b *testing.B) {
 	for _, fleet := range []bool{false, true} {
 		b.Run(fmt.Sprintf("fleet=%t", fleet), func(b *testing.B) {
-			alpha, bravo := pair(b, inproc.Options{})
-			routes := []transport.Route{
-				{Name: "alpha", Endpoint: "mem:alpha", OnDemand: fleet},
-				{Name: "bravo", Endpoint: "mem:bravo"},
-			}
+			network := engines.New(b)
+			alpha, bravo := pairIn(b, network)
+			routes := []transport.Route{{Address: network.Address("alpha"), OnDemand: fleet}, {Address: network.Address("bravo")}}
 			alpha.SetRoutes(routes)
 			bravo.SetRoutes(routes)
 			if err := bravo.Handle("echo", echo); err != nil {

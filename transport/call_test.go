@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
 // A call that finds no node passes the middleware once, however long it has searched.
@@ -37,7 +37,7 @@ func TestMiddlewareSeesCallWithoutNode(t *testing.T) {
 				}
 				m, err := transport.New(transport.Config{
 					Name:    "alpha",
-					Engine:  inproc.New(inproc.Options{}).Engine("mem:alpha"),
+					Engine:  engines.New(t).Engine("alpha"),
 					Callers: []transport.CallerMiddleware{record},
 					Leader:  func(context.Context, string) (string, error) { return "", errNoLeader },
 				})

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
 // nodes are messengers that are connected to each other, by name.
@@ -20,10 +20,10 @@ type nodes map[string]*transport.Messenger
 
 func startNodes(t *testing.T, names ...string) nodes {
 	t.Helper()
-	network, all := inproc.New(inproc.Options{}), nodes{}
+	network, all := engines.New(t), nodes{}
 	var list []transport.Address
 	for _, name := range names {
-		list = append(list, transport.Address{Name: name, Endpoint: "mem:" + name})
+		list = append(list, network.Address(name))
 	}
 	for _, a := range list {
 		leader := func(_ context.Context, group string) (string, error) {
@@ -32,7 +32,7 @@ func startNodes(t *testing.T, names ...string) nodes {
 			}
 			return names[len(names)-1], nil
 		}
-		m, err := transport.New(transport.Config{Name: a.Name, Engine: network.Engine(a.Endpoint), Leader: leader})
+		m, err := transport.New(transport.Config{Name: a.Name, Engine: network.Engine(a.Name), Leader: leader})
 		if err != nil {
 			t.Fatal(err)
 		}

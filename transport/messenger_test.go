@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
 func TestConfig(t *testing.T) {
-	engine := func() transport.Engine { return inproc.New(inproc.Options{}).Engine("here") }
+	engine := func() transport.Engine { return engines.New(t).Engine("here") }
 	for want, c := range map[string]transport.Config{
 		"name":      {Engine: engine()},
 		"no engine": {Name: "alpha"},
@@ -31,7 +31,7 @@ func TestConfig(t *testing.T) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}
-	network := inproc.New(inproc.Options{})
+	network := engines.New(t)
 	m, err := transport.New(transport.Config{Name: "alpha", Engine: network.Engine("here")})
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestMiddleware(t *testing.T) {
 		}
 	}
 	m, err := transport.New(transport.Config{
-		Name: "alpha", Engine: inproc.New(inproc.Options{}).Engine("here"),
+		Name: "alpha", Engine: engines.New(t).Engine("here"),
 		Handlers: []transport.Middleware{serving("h1"), serving("h2")},
 		Callers:  []transport.CallerMiddleware{calling("c1"), calling("c2")},
 	})
@@ -111,7 +111,7 @@ func TestMiddleware(t *testing.T) {
 // TestTraceContextPropagation: requests that a handler makes carry the trace context of its own request,
 // unless they set another one.
 func TestTraceContextPropagation(t *testing.T) {
-	alpha, bravo := pair(t, inproc.Options{})
+	alpha, bravo := pair(t)
 	if err := alpha.Handle("inner", echo); err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestTraceContextPropagation(t *testing.T) {
 // TestHandlerCallsGoexit: if a handler calls runtime.Goexit, as t.FailNow does, the caller gets an error,
 // and the call no longer counts against the handler's limit.
 func TestHandlerCallsGoexit(t *testing.T) {
-	alpha, bravo := pair(t, inproc.Options{})
+	alpha, bravo := pair(t)
 	err := errors.Join(
 		bravo.Handle("exit", func(context.Context, transport.Message) (transport.Message, error) {
 			runtime.Goexit()
@@ -179,7 +179,7 @@ func TestHandlerCallsGoexit(t *testing.T) {
 }
 
 func TestStats(t *testing.T) {
-	alpha, bravo := pair(t, inproc.Options{})
+	alpha, bravo := pair(t)
 	fail := func(_ context.Context, r transport.Message) (transport.Message, error) {
 		if len(r.Body) == 0 {
 			return transport.Message{}, errors.New("empty")
@@ -207,7 +207,7 @@ func TestStats(t *testing.T) {
 func TestManySubjects(t *testing.T) {
 	long.Test(t)
 	const many = 100_000 / slowdown
-	alpha, bravo := pair(t, inproc.Options{})
+	alpha, bravo := pair(t)
 	var last *transport.Subscription
 	for i := range many {
 		s, err := bravo.Subscribe(fmt.Sprintf("topic/%d/", i))

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
 // TestNearest calls from "self", and checks which nodes answer.
@@ -70,10 +70,10 @@ func TestNearest(t *testing.T) {
 
 func startWithEstimates(t *testing.T, estimates map[string]time.Duration, names ...string) nodes {
 	t.Helper()
-	network, all := inproc.New(inproc.Options{}), nodes{}
+	network, all := engines.New(t), nodes{}
 	var list []transport.Address
 	for _, name := range names {
-		list = append(list, transport.Address{Name: name, Endpoint: "mem:" + name})
+		list = append(list, network.Address(name))
 	}
 
 	estimate := func(peer string) (time.Duration, bool) {
@@ -81,7 +81,7 @@ func startWithEstimates(t *testing.T, estimates map[string]time.Duration, names 
 		return rtt, ok
 	}
 	for _, a := range list {
-		m, err := transport.New(transport.Config{Name: a.Name, Engine: network.Engine(a.Endpoint), RTT: estimate})
+		m, err := transport.New(transport.Config{Name: a.Name, Engine: network.Engine(a.Name), RTT: estimate})
 		if err != nil {
 			t.Fatal(err)
 		}

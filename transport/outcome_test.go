@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
 // An attempt that was refused does not hide an earlier one that may have run.
@@ -66,7 +66,7 @@ func TestMiddlewareKeepsOutcome(t *testing.T) {
 			}
 			m, err := transport.New(transport.Config{
 				Name:    "alpha",
-				Engine:  inproc.New(inproc.Options{}).Engine("mem:alpha"),
+				Engine:  engines.New(t).Engine("alpha"),
 				Callers: []transport.CallerMiddleware{replace},
 			})
 			if err != nil {

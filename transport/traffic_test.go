@@ -5,22 +5,25 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
-// A node that joins can connect before the others have listed it.
+// An engine can admit a node that joins before its messenger has listed that node.
 func TestTrafficOfPeerThatIsListedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network, n := inproc.New(inproc.Options{}), nodes{}
-		list := []transport.Address{{Name: "member", Endpoint: "mem:member"}, {Name: "joiner", Endpoint: "mem:joiner"}}
+		network, n := engines.New(t), nodes{}
+		list := []transport.Address{network.Address("member"), network.Address("joiner")}
 		for _, a := range list {
-			m, err := transport.New(transport.Config{Name: a.Name, Engine: network.Engine(a.Endpoint)})
+			engine := network.Engine(a.Name)
+			m, err := transport.New(transport.Config{Name: a.Name, Engine: engine})
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = m.Close() })
-			n[a.Name] = m
+			if n[a.Name] = m; a.Name == "member" {
+				engine.SetPeers(list)
+			}
 		}
 		n.handle(t, "member", "name")
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
+	"github.com/kith-go/kith/transport/zmtp"
 )
 
 type division struct{ A, B float64 }
@@ -101,7 +101,8 @@ func TestTypedEncodingErrors(t *testing.T) {
 
 func ExampleTypedCall() {
 	// A messenger without peers stands for a kith.Node.
-	node, err := transport.New(transport.Config{Name: "alpha", Engine: inproc.New(inproc.Options{}).Engine("mem:alpha")})
+	engine := zmtp.New(zmtp.Config{Endpoint: "tcp://127.0.0.1:*"})
+	node, err := transport.New(transport.Config{Name: "alpha", Engine: engine})
 	if err != nil {
 		fmt.Println(err)
 		return

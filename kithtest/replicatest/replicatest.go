@@ -41,7 +41,7 @@ func Options(t testing.TB, cfg replica.Config, program replica.Program) kithtest
 			node.NoCrashDetection, node.RefusalMeansCrash = own.NoCrashDetection, own.RefusalMeansCrash
 			node.ReplaceAfter, node.ForgetAfter = own.ReplaceAfter, own.ForgetAfter
 			if node.Simulation != nil {
-				node.Messages.Engine = nil // virtual nodes have their own
+				node.Messages.Engine = nil // another engine would open real sockets
 			}
 		},
 		Run: func(ctx context.Context, c *kithtest.Cluster, node *kith.Node) error {

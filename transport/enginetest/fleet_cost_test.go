@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
 )
 
 var largestFleet = flag.Int("fleet.size", 300, "the size of the largest fleet whose cost is measured")
@@ -83,12 +83,11 @@ func heapBytes() int64 {
 func TestMemoryIsFlatAfterManyJoins(t *testing.T) {
 	long.Costly(t)
 	synctest.Test(t, func(t *testing.T) {
-		f, network := &fleet{T: t}, inproc.New(inproc.Options{})
+		f, network := &fleet{T: t}, engines.New(t)
 		start := func(name string, onDemand bool) (*fleetNode, transport.Route) {
 			m, err := transport.New(transport.Config{Name: name, Engine: network.Engine(name)})
 			f.must(err)
-			address := transport.Address{Name: name, Endpoint: name}
-			return &fleetNode{Messenger: m}, transport.Route{Address: address, OnDemand: onDemand}
+			return &fleetNode{Messenger: m}, transport.Route{Address: network.Address(name), OnDemand: onDemand}
 		}
 		hub, hubRoute := start("hub", false)
 		defer hub.Close()

@@ -17,8 +17,6 @@ import (
 	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/internal/base/sockerr"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/zmtp"
 )
 
 // Host is a real or simulated machine.
@@ -34,8 +32,6 @@ type Host struct {
 	Addresses []netip.Addr
 	// AddressesErr is why the system does not report them, with the remedy. It is nil if it does.
 	AddressesErr error
-	// Engine creates the engine that carries messages between nodes.
-	Engine func(zmtp.Config) transport.Engine
 	// SyncClient fetches the peers list from a server; nil means the default of package peers.
 	SyncClient *http.Client
 	// Simulated means that FS is a small disk in memory.
@@ -56,7 +52,7 @@ type Host struct {
 
 // Real returns the operating system, for a node that opens its sockets with network.
 func Real(network link.Network) Host {
-	h := Host{Name: systemName(), FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now, Engine: newEngine}
+	h := Host{Name: systemName(), FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now}
 	h.Addresses, h.AddressesErr = h.addresses(network)
 	return h
 }
@@ -93,12 +89,9 @@ func Simulate(files disk.FS, addr netip.Addr) Host {
 		Clock:     func() time.Duration { return time.Since(start) },
 		Now:       time.Now,
 		Addresses: []netip.Addr{addr},
-		Engine:    newEngine,
 		Simulated: true,
 	}
 }
-
-func newEngine(cfg zmtp.Config) transport.Engine { return zmtp.New(cfg) }
 
 func systemName() string {
 	host, _ := os.Hostname()

@@ -37,7 +37,7 @@ type Messenger struct {
 type Port struct {
 	// Off leaves the port closed.
 	Off bool
-	// Engine creates the engine.
+	// Engine creates the engine; nil means zmtp.New.
 	Engine func(zmtp.Config) transport.Engine
 	// Network, Resolve, Clients and SameUser are passed to the engine.
 	Network  zmtp.Network
@@ -75,6 +75,9 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		return nil, err
 	}
 
+	if port.Engine == nil {
+		port.Engine = func(c zmtp.Config) transport.Engine { return zmtp.New(c) }
+	}
 	cfg.Engine = port.Engine(zmtp.Config{
 		Endpoint: m.endpoint,
 		Key:      e.Key,

@@ -16,8 +16,6 @@ import (
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/inproc"
-	"github.com/kith-go/kith/transport/zmtp"
 )
 
 var asShardHandler = sim.Holding{Name: "handler of a shard", Run: func(ctx context.Context, o sim.Owner, work sim.DutyFunc) {
@@ -40,7 +38,6 @@ func withLateTimers(t *testing.T, fn func(t *testing.T, node *kith.Node, jump fu
 		h := host.Simulate(memdisk.New().Mount(), netip.MustParseAddr("10.0.0.1"))
 		clock := h.Clock
 		h.Clock = func() time.Duration { return clock() + time.Duration(ahead.Load()) }
-		h.Engine = func(cfg zmtp.Config) transport.Engine { return inproc.New(inproc.Options{}).Engine(cfg.Endpoint) }
 		cfg.Simulation = kith.NewSimulation(h)
 	}}
 

@@ -222,16 +222,14 @@ func TestMessagesAcrossFaults(t *testing.T) {
 			say()
 		}
 
-		// bravo restarts with another port.
+		// bravo restarts with another port. Until the cluster has the new list, it relays the former one.
 		list := c.Peers()
 		list.Peers[1].Port, list.Peers[1].ControlPort = 7400, list.Peers[1].Control()
 		c.Kill("bravo")
 		c.SetPeers(list)
 		sim.HandleWhoami(t, c.Restart("bravo"))
 		say()
-		if now := bravo.Status(); !strings.HasSuffix(now.Endpoint, ":7400") {
-			t.Errorf("after the restart bravo is at %s", now.Endpoint)
-		}
+		c.Await("alpha to use the new port", func() bool { return strings.HasSuffix(bravo.Status().Endpoint, ":7400") })
 		sim.CheckAllRequests(t, c)
 
 		// charlie is removed from the list and added again.

@@ -242,8 +242,8 @@ func heapOfNodes() uint64 {
 	return uint64(total)
 }
 
-// isSimulation reports whether pc is in the simulated disks or networks.
+// isSimulation reports whether pc is in the simulated disks or network.
 func isSimulation(pc uintptr) bool {
 	name := runtime.FuncForPC(pc).Name()
-	return strings.Contains(name, "/kithtest/mem") || strings.Contains(name, "/inproc.(*Network).")
+	return strings.Contains(name, "/kithtest/mem")
 }
