@@ -3,7 +3,7 @@
 .PHONY: bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet bench-shard bench-memory
 
 # Benchmarks; docs/design/performance.md explains the results.
-bench: tools ## run the small benchmarks; bench/README.md has bench-kv and the others
+bench: tools
 	CGO_ENABLED=0 $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 60m ./peers ./kithtest/memnet . ./membership
 	$(GO) test -v -run 'TestIdleCostDoesNotGrow|TestMemoryIsFlatUnderChurn' ./membership -args -big
 	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big -quiet 1h -settle 1m
@@ -12,7 +12,7 @@ bench: tools ## run the small benchmarks; bench/README.md has bench-kv and the o
 # Runs all benchmarks, in under an hour, and rewrites the figures of docs/design/performance.md and
 # README.md. ARGS=kv repeats one suite; see bench/performance.
 .PHONY: performance
-performance: tools bench-redis ## run all benchmarks, and rewrite the published figures
+performance: tools bench-redis
 	@{ [ -e /usr/share/java/zookeeper.jar ] && /usr/bin/python3 -c 'import celery, redis'; } 2>/dev/null || \
 		./.ci/install zookeeper python3-celery python3-redis || \
 		echo "ZooKeeper and Celery could not be installed: the suites lock and call will be incomplete"

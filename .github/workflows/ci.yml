@@ -58,7 +58,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: git config --system --add safe.directory '*'
-      - run: make fresh-seeds SUITES='${{ matrix.suites }}'
+      - run: make seeds FROM=$(date +%s) SEEDS=200 SUITES='${{ matrix.suites }}'
       - if: failure()
         uses: actions/upload-artifact@v6
         with:

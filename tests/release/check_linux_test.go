@@ -18,7 +18,8 @@ const (
 func withFakeMake(t *testing.T) repository {
 	long.Costly(t)
 	r := newRepository(t)
-	r.fake("go", "")
+	r.fake("go", `[ "$3" != affected ] || cat bin/affected`) // without that file, all steps count as affected
+	r.commit("node.go", `const Version = "1.0.0"`)
 	r.fake("renice", "")
 	r.fake("make", `
 		[ "$2" != tools ] || exit 0
@@ -56,7 +57,7 @@ func TestCheckNeedsCI(t *testing.T) {
 	r := withFakeMake(t)
 	r.write("bin/on-ci", "false")
 	r.run(1, check, "ci FAILED")
-	r.run(0, steps, "test-manual", "test-race REST=1")
+	r.run(0, steps, "test-manual", "test-race SHARE=rest")
 
 	r.write("bin/on-ci", "true")
 	r.run(0, check, passed)
@@ -100,6 +101,35 @@ func TestFailedSeedsRepeatAfterProse(t *testing.T) {
 	r.prints(steps, failed+" test-manual vulncheck")
 }
 
+func TestRepairRepeatsWhatItCanAffect(t *testing.T) {
+	r := withFakeMake(t)
+	r.run(0, check, passed)
+	seeds := r.run(0, "grep SUITES=late bin/calls")
+
+	const always = "build-all ci compare-pins tidy mutations "
+	r.write("bin/affected", "gateway/redis\ntests/models/other")
+	r.commit("gateway/redis/url.go", "repair")
+	r.run(0, check, passed)
+	r.prints(steps, always+"test-newest test-race SHARE=rest test-redis test-windows vulncheck")
+
+	t.Log("the seeds follow from the version")
+	r.write("bin/affected", "tests/faults")
+	r.commit("kv/store.go", "repair")
+	r.run(0, check, passed)
+	r.prints("grep SUITES=late bin/calls", seeds)
+
+	r.commit("node.go", `const Version = "1.1.0"`)
+	r.run(0, check, passed)
+	if next := r.run(0, "grep SUITES=late bin/calls"); next == seeds {
+		t.Errorf("two versions run %q", next)
+	}
+
+	t.Log("all steps depend on the program that runs their tests")
+	r.commit("tests/run/job.go", "repair")
+	r.run(0, check, passed)
+	r.run(0, steps, "models")
+}
+
 func TestCarryOver(t *testing.T) {
 	r := withFakeMake(t)
 	first := r.commit("node.go", "code")
@@ -110,7 +140,7 @@ func TestCarryOver(t *testing.T) {
 
 	r.write("bin/on-mutations", "false")
 	r.run(1, "export CARRY='test-* seeds-* models'; "+check, "ci passed on "+second)
-	r.prints(steps, "build-all ci compare-pins tidy mixed-fleets mixed-nodes REST=1 mixed-scenario mutations vulncheck")
+	r.prints(steps, "build-all ci compare-pins tidy mixed-fleets mixed-nodes SHARE=rest mixed-scenario mutations vulncheck")
 	r.run(2, "CARRY=mutations .ci/release", "cannot carry over mutations")
 
 	t.Log("the decision holds for this code, and for no later fix")
@@ -146,7 +176,6 @@ func TestKilledJobFails(t *testing.T) {
 
 func TestEditDuringCheck(t *testing.T) {
 	r := withFakeMake(t)
-	r.commit("node.go", "code")
 	r.write("bin/on-test-openstack", "echo edit >node.go")
 	r.run(1, check, "test-openstack FAILED: the checkout has changed")
 	r.run(2, check, "commit or remove your changes")
@@ -165,8 +194,8 @@ func TestCheckWithoutNetwork(t *testing.T) {
 
 func TestVariablesDoNotWeakenSteps(t *testing.T) {
 	r := withFakeMake(t)
-	r.write("bin/on-ci", `[ -z "$BRIEF$ARGS$MAKEFLAGS" ]`)
-	r.run(0, "BRIEF=1 ARGS=-short MAKEFLAGS='-- MINUTES=1' .ci/release", passed)
+	r.write("bin/on-ci", `[ -z "$SHARE$ARGS$MAKEFLAGS" ]`)
+	r.run(0, "SHARE=brief ARGS=-short MAKEFLAGS='-- MINUTES=1' .ci/release", passed)
 
 	r.fake("go", `echo "$GOFLAGS"`)
 	r.run(0, "GOFLAGS='-mod=mod -tags=short' .ci/release", passed)

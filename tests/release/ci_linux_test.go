@@ -15,7 +15,6 @@ func withFakeSteps(t *testing.T) repository {
 	r.fake("renice", "")
 	r.fake("make", `
 		shift 2
-		[ "$1" != latest-release ] || exit 0
 		echo "$*" >>bin/calls
 		[ "$1" != "$FAIL" ]`)
 	return r
@@ -35,7 +34,7 @@ func inWorkflow(t *testing.T, list string) string {
 func TestWorkflowRunsAllOfCI(t *testing.T) {
 	r := withFakeSteps(t)
 	r.run(0, ".ci/run")
-	whole := r.run(0, "sort bin/calls; rm bin/calls", "faults-once", "staticcheck")
+	whole := r.run(0, "sort bin/calls; rm bin/calls", "faults", "staticcheck")
 
 	r.run(0, ".ci/run "+inWorkflow(t, "parts"))
 	r.prints("sort bin/calls", whole)
@@ -44,14 +43,14 @@ func TestWorkflowRunsAllOfCI(t *testing.T) {
 
 func TestWorkflowRunsAllSuites(t *testing.T) {
 	text, err := os.ReadFile("../../Makefile")
-	if want := "\nSUITES ?= " + inWorkflow(t, "suites") + "\n"; !strings.Contains(string(text), want) {
+	if want := "\nSUITES   ?= " + inWorkflow(t, "suites") + "\n"; !strings.Contains(string(text), want) {
 		t.Errorf("the Makefile lacks %q: %v", want, err)
 	}
 }
 
 func TestEachJobCanFailCI(t *testing.T) {
 	r := withFakeSteps(t)
-	for _, step := range []string{"test", "faults-once", "compare-pins", "compat", "staticcheck"} {
+	for _, step := range []string{"test", "faults", "compare-pins", "compat", "staticcheck"} {
 		r.run(1, "FAIL="+step+" .ci/run", "Failures: --- FAIL: make "+step)
 	}
 

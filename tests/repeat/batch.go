@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,12 +45,17 @@ type batch struct {
 	first, last uint64
 }
 
-// parseBatch parses SUITE:SEED or SUITE:FIRST-LAST.
-func parseBatch(text string) (batch, error) {
-	name, seeds, _ := strings.Cut(text, ":")
+// parseBatch parses SUITE:SEED or SUITE:FIRST-LAST. If fresh is not 0, a SUITE alone stands for all
+// seeds from fresh on.
+func parseBatch(text string, fresh uint64) (batch, error) {
+	name, seeds, hasSeeds := strings.Cut(text, ":")
 	i := slices.IndexFunc(suites, func(s suite) bool { return s.name == name })
 	if i < 0 {
 		return batch{}, fmt.Errorf(`unknown test %q; see "go doc ./tests/repeat"`, name)
+	}
+
+	if !hasSeeds && fresh != 0 {
+		return batch{suites[i], fresh, math.MaxInt64}, nil
 	}
 
 	from, to, isRange := strings.Cut(seeds, "-")

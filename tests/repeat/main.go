@@ -3,6 +3,7 @@
 //
 //	go run ./tests/repeat faults:1-100 shards:1-20 requests:1-5 stops:1-20 late:1-20 operator:1-100
 //	go run ./tests/repeat containment:1-3000 expect:1-100
+//	go run ./tests/repeat -for 10m faults late # new seeds, five minutes of each
 //	go run ./tests/repeat -v faults:7          # one seed, with all logs
 //	go run ./tests/repeat -twice operator:1-5  # fails unless both runs have the same hash
 //	go run ./tests/repeat -twice memory:1      # tests the patches themselves
@@ -31,9 +32,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/signal"
+	"path"
 	"runtime"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -45,6 +50,8 @@ func main() {
 	flag.StringVar(&r.mutation, "mutation", "", "switch on this `bug` of internal/mutation")
 	flag.IntVar(&r.parallel, "p", runtime.GOMAXPROCS(0), "run `n` seeds at a time")
 	flag.DurationVar(&r.hang, "hang", 10*time.Minute, "abort a seed that takes this long")
+	flag.DurationVar(&r.limit, "for", 0, "divide this time among the batches, and draw new seeds for those that name none")
+	flag.StringVar(&r.only, "in", "", "leave out the suites whose `directories` are not among these, separated by commas")
 	flag.Parse()
 
 	if err := r.command(flag.Args()); err != nil {
@@ -58,13 +65,20 @@ func (r *runner) command(args []string) error {
 		return errors.New(`nothing to run; see "go doc ./tests/repeat"`)
 	}
 
+	var fresh uint64
+	if r.limit > 0 {
+		fresh = 1 + rand.Uint64N(1e12)
+	}
+
 	var batches []batch
 	for _, arg := range args {
-		b, err := parseBatch(arg)
+		b, err := parseBatch(arg, fresh)
 		if err != nil {
 			return err
 		}
-		batches = append(batches, b)
+		if r.only == "" || slices.Contains(strings.Split(r.only, ","), path.Clean(b.pkg)) {
+			batches = append(batches, b)
+		}
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

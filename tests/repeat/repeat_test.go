@@ -19,9 +19,15 @@ func TestParseBatch(t *testing.T) {
 		"faults:2-1":   {},
 		"fault:1":      {},
 	} {
-		if got, err := parseBatch(text); got != want || (err != nil) != (want == batch{}) {
+		if got, err := parseBatch(text, 0); got != want || (err != nil) != (want == batch{}) {
 			t.Errorf("%s: %+v, error %v; want %+v", text, got, err, want)
 		}
+	}
+}
+
+func TestSuiteAloneHasFreshSeeds(t *testing.T) {
+	if b, err := parseBatch("shards", 500); b.name != "shards" || b.first != 500 || b.last < 1<<40 || err != nil {
+		t.Errorf("%+v, error %v", b, err)
 	}
 }
 

@@ -24,7 +24,8 @@ type runner struct {
 	verbose, twice bool
 	mutation       string
 	parallel       int
-	hang           time.Duration
+	hang, limit    time.Duration
+	only           string
 
 	dir     string // temporary
 	overlay string // "" if the patches do not fit
@@ -32,6 +33,7 @@ type runner struct {
 
 // run runs all batches, also after a seed has failed.
 func (r *runner) run(ctx context.Context, batches []batch) (err error) {
+	end := time.Now().Add(r.limit)
 	if r.dir, err = os.MkdirTemp("", "repeat"); err != nil {
 		return err
 	}
@@ -47,8 +49,9 @@ func (r *runner) run(ctx context.Context, batches []batch) (err error) {
 	}
 
 	var failures error
-	for _, b := range batches {
-		failures = errors.Join(failures, r.report(b, r.start(ctx, b)))
+	for i, b := range batches {
+		share := time.Until(end) / time.Duration(len(batches)-i)
+		failures = errors.Join(failures, r.report(b, r.start(ctx, b, time.Now().Add(share))))
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -78,8 +81,9 @@ func goCommand(args ...string) (string, error) {
 	return process.Try(cmd)
 }
 
-// start runs the seeds of b until ctx ends. The caller must receive until the channel is closed.
-func (r *runner) start(ctx context.Context, b batch) <-chan result {
+// start runs the seeds of b until ctx ends. With the flag -for, it begins only the first seed after end.
+// The caller must receive until the channel is closed.
+func (r *runner) start(ctx context.Context, b batch, end time.Time) <-chan result {
 	results, slots := make(chan result), make(chan struct{}, r.parallel)
 	go func() {
 		defer close(results)
@@ -88,6 +92,9 @@ func (r *runner) start(ctx context.Context, b batch) <-chan result {
 
 		for seed := b.first; seed <= b.last && ctx.Err() == nil; seed++ {
 			slots <- struct{}{}
+			if r.limit > 0 && seed > b.first && time.Now().After(end) {
+				return
+			}
 			wg.Go(func() {
 				if res := r.runSeed(ctx, b.suite, seed); ctx.Err() == nil {
 					results <- res

@@ -37,6 +37,7 @@ type runner struct {
 	brief   bool          // costly tests are left out, and "all" uses the race detector less
 	rest    bool          // "all" leaves out the tests of packages that a brief run does in the same way
 	hang    time.Duration // the limit of [watch]
+	limit   time.Duration // the time for "explore"
 }
 
 // run blocks until go test has ended. It returns the long tests that were skipped.

@@ -30,7 +30,7 @@ var slowest = []string{
 }
 
 // simulations are the packages whose long tests never have the race detector, because they would take
-// a quarter of an hour. A few seeds of "make faults" have it, "make test-impatient", and their short
+// a quarter of an hour. A few seeds in CI have it, "make test-impatient", and their short
 // tests unless the run is brief.
 var simulations = []string{
 	"tests/cluster/discovery", "tests/cluster/observers", "tests/cluster/api",
