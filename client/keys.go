@@ -154,6 +154,11 @@ func (c *Client) ListSizes(ctx context.Context, prefix, delimiter, after string,
 	if _, err := c.decode(ctx, r, &l); err != nil {
 		return Listing{}, err
 	}
+
+	for i := range l.Entries {
+		e := &l.Entries[i]
+		e.Size, e.Value = max(e.Size, len(e.Value)), nil // a proxy may drop the preference
+	}
 	return l, nil
 }
 
