@@ -269,6 +269,7 @@ type shardWorker struct {
 	joined   bool // the agent has accepted the worker
 	hangs    journal.Hangs
 	reporter journal.Reporter
+	atBase   atomic.Bool // see journalStore
 
 	ctx     context.Context // ends with the session or the stream
 	end     context.CancelCauseFunc

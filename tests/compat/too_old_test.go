@@ -37,6 +37,19 @@ func TestMixedTooOld(t *testing.T) {
 		f.awaitOutput("kept", "kith", "get", "before", "--api", f.address(name))
 	}
 
+	// A worker of this release must not write a journal that alpha's release cannot read.
+	buildMain(t, "counter", *source, currentCounter)
+	counters := &counters{fleet: f}
+	worker := counters.work(currentCounter, "client", f.address("bravo"), 1)
+	poll(t, func() error {
+		out, _ := f.try("kith", "shards", "counts", "--json", "--api", f.address("bravo"))
+		if !strings.Contains(out+worker.Stderr.String(), "upgrade all nodes") {
+			return fmt.Errorf("the worker names no remedy: %s\n%s", out, &worker.Stderr)
+		}
+		return nil
+	})
+	counters.crash(worker)
+
 	for _, leader := range []string{"alpha", "bravo"} {
 		f.await("transfer-leader", leader, "--api", f.address("bravo"))
 		restart("charlie", "kith")

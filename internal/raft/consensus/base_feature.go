@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"sync"
 	"time"
+
+	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/base/retry"
@@ -19,9 +23,14 @@ import (
 // has a cluster that still runs a node of an old release. The level changes through the log, because
 // it decides what later entries do. That would halt the old node, so the new node halts instead (S9).
 
-// baseReadTimeout is how long a node waits for the cluster's present level, before it looks for old
-// nodes. It gets no answer while an old node leads.
-const baseReadTimeout = 3 * time.Second
+const (
+	// baseReadTimeout is how long a node waits for the cluster's present level, before it looks for old
+	// nodes. It gets no answer while an old node leads.
+	baseReadTimeout = 3 * time.Second
+	// basePatience is how long the raise waits for a node that may run, but does not say its level: its
+	// host has accepted the probe, or its name does not resolve.
+	basePatience = 20 * time.Second
+)
 
 // FirstFeature returns the feature level that the cluster had when HasState became true, and 0
 // before that. It does not block.
@@ -37,7 +46,7 @@ func (c *core) awaitBase(ctx context.Context) error {
 }
 
 // checkBase begins to raise the cluster to state.BaseFeature, if it is below. It is called once, when
-// the replica has its state. raftMu is held.
+// the replica has its state.
 func (c *core) checkBase() {
 	c.firstFeature.Store(c.Feature())
 	if c.Feature() >= state.BaseFeature {
@@ -47,12 +56,12 @@ func (c *core) checkBase() {
 	c.spawn(c.raiseToBase)
 }
 
-// raiseToBase blocks until the cluster has state.BaseFeature, or the replica has ended. It does not
-// wait for nodes that are down. If an old node answers, it halts this replica.
+// raiseToBase blocks until the cluster has state.BaseFeature, or the replica has ended. A node
+// that is down delays it by one dial. If an old node answers, it halts this replica.
 func (c *core) raiseToBase() {
 	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
-	for {
-		c.tryRaiseToBase()
+	for began := time.Now(); ; {
+		c.tryRaiseToBase(time.Since(began) < basePatience)
 		if c.Feature() >= state.BaseFeature {
 			close(c.atBase)
 			return
@@ -63,27 +72,31 @@ func (c *core) raiseToBase() {
 	}
 }
 
-func (c *core) tryRaiseToBase() {
-	// The level may have risen while this node was down. An old node has then halted already.
+func (c *core) tryRaiseToBase(patient bool) {
+	// The level may have risen while this node was down. A leader that it follows is no old node, so
+	// the node catches up first, however long that takes.
 	ctx, cancel := context.WithTimeout(c.ctx, c.allowWrite(baseReadTimeout))
 	defer cancel()
-	hasLeader := c.Barrier(ctx) == nil
-	if c.Feature() >= state.BaseFeature {
+	isCurrent := c.Barrier(ctx) == nil
+	if c.Feature() >= state.BaseFeature || !isCurrent && c.knownLeader.Load() != raft.None {
 		return
 	}
 
-	if old := c.findOldNodes(); len(old) > 0 {
+	switch old, unsure := c.findOldNodes(); {
+	case c.Feature() >= state.BaseFeature:
+	case len(old) > 0:
 		c.fail(&HaltError{fmt.Errorf("it cannot work with %s, whose release is older than %s: %s; "+
 			"this node's state is intact, so it can go back to its former release",
 			phrase.List(old), state.BaseRelease, link.UpgradeAdvice)})
-	} else if hasLeader {
+	case isCurrent && !(unsure && patient):
 		c.proposeFeature(state.BaseFeature)
 	}
 }
 
 // findOldNodes probes all other members and observers, and returns the sorted names of those that are
-// below state.BaseFeature. It blocks as long as one dial.
-func (c *core) findOldNodes() (old []string) {
+// below state.BaseFeature. unsure reports a node that has neither answered nor looks stopped. It blocks
+// as long as one dial.
+func (c *core) findOldNodes() (old []string, unsure bool) {
 	type node struct {
 		member *statepb.Member
 		addr   string // "" for a member's present address
@@ -108,10 +121,14 @@ func (c *core) findOldNodes() (old []string) {
 	probes.Wait()
 
 	for _, n := range nodes {
-		if errors.Is(n.err, link.ErrOldRelease) {
+		_, unresolved := errors.AsType[*net.DNSError](n.err)
+		switch {
+		case errors.Is(n.err, link.ErrOldRelease):
 			old = append(old, n.member.GetName())
+		case unresolved, errors.Is(n.err, link.ErrStalled), errors.Is(n.err, io.ErrUnexpectedEOF):
+			unsure = true
 		}
 	}
 	slices.Sort(old)
-	return slices.Compact(old)
+	return slices.Compact(old), unsure
 }

@@ -13,7 +13,7 @@ import (
 // log, its state is older than before the restart.
 func (c *core) HasState() bool { return c.hasState.Load() }
 
-// showState makes HasState true. raftMu is held.
+// showState makes HasState true.
 func (c *core) showState() {
 	if !c.hasState.Load() {
 		c.checkBase()
