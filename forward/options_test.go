@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith"
@@ -155,6 +156,7 @@ func TestLimitsOfWaitInDrain(t *testing.T) {
 				s.wg.Go(func() { describe(s.open(s.ctx, "alpha", "/")) })
 				time.Sleep(time.Second)
 				stop()
+				synctest.Wait() // the drain has begun
 
 				c.setUp(s)
 				s.listen("charlie")

@@ -119,7 +119,9 @@ func (f *forwarding) inject(name string) {
 		f.sleepUpTo(9 * time.Second)
 		c.Heal()
 	case 4: // messages still reach a node that loses its duties
-		c.Network().Isolate(c.Addr(name))
+		for _, other := range c.Nodes() {
+			sim.CutControl(c, name, other.Name())
+		}
 		f.sleepUpTo(9 * time.Second)
 		c.Heal()
 	case 5:

@@ -16,6 +16,16 @@ const (
 	SlowestSync = 500 * time.Millisecond
 )
 
+// CutControl drops gossip and consensus between a running node and others, until Heal. Messages
+// still pass.
+func CutControl(c *kithtest.Cluster, name string, others ...string) {
+	block := func(from, to string) { c.Network().BlockPortFrom(c.Addr(from), c.Node(to).Status().ControlAddr) }
+	for _, other := range others {
+		block(name, other)
+		block(other, name)
+	}
+}
+
 // SlowSyncs makes each fsync of the nodes' logs take d.
 func SlowSyncs(c *kithtest.Cluster, names []string, d time.Duration) {
 	for _, name := range names {

@@ -200,9 +200,7 @@ func (g *gapTest) cutFromHubs() {
 // misleadObservers makes the observers choose stand-ins while all hubs work.
 func (g *gapTest) misleadObservers() {
 	for _, p := range g.c.Peers().Peers {
-		for i := range 3 { // this network does not carry the messages
-			g.c.Network().Cut(g.c.Addr(p.Name), g.c.Addr(fmt.Sprint("web-", i+1)))
-		}
+		sim.CutControl(g.c, p.Name, "web-1", "web-2", "web-3")
 	}
 	g.c.Await("a stand-in", func() bool {
 		return g.c.Sees("web-1", g.c.Peers().Peers[0].Name) == membership.StatusFailed
@@ -237,9 +235,7 @@ func TestStandInPublishesThroughVoters(t *testing.T) {
 		sim.Must(t, sub.Ready(sim.WithTimeout(t, time.Minute)))
 
 		for _, voter := range kithtest.Names(3) {
-			for _, o := range observers { // this network does not carry the messages
-				c.Network().Cut(c.Addr(voter), c.Addr(o.Name()))
-			}
+			sim.CutControl(c, voter, standIn.Name(), other.Name())
 		}
 		c.Await("a stand-in", func() bool { return strings.Contains(connectedTo(other), standIn.Name()) })
 
