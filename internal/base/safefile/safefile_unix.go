@@ -50,21 +50,28 @@ func describeOwner(info fs.FileInfo) string {
 
 // keepOwner gives f the owner and the group of old, as far as the process may. It fails if f ends
 // up with a different group, and perm gives the group different read access than other users.
+//
+// A sandbox may kill the process for any chown. So keepOwner makes none that would change nothing,
+// or that needs rights which the process lacks.
 func keepOwner(f *os.File, old fs.FileInfo, perm fs.FileMode) error {
-	stat, ok := old.Sys().(*syscall.Stat_t)
-	if !ok || f.Chown(int(stat.Uid), int(stat.Gid)) == nil {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	uid, gid := Owner(old)
+	nowUID, nowGID := Owner(info)
+	root := os.Geteuid() == 0
+
+	if root && uid != nowUID && f.Chown(uid, gid) == nil || gid == nowGID {
 		return nil
 	}
 
-	err := f.Chown(-1, int(stat.Gid))
+	err = syscall.EPERM
+	if root || OwnedByGroup(old) {
+		err = errors.Unwrap(f.Chown(-1, gid))
+	}
 	if groupReads, othersRead := perm&0o040 != 0, perm&0o004 != 0; err == nil || groupReads == othersRead {
 		return nil
 	}
-
-	// Some file systems refuse every chown and give all files the same group.
-	if info, err := f.Stat(); err == nil && info.Sys().(*syscall.Stat_t).Gid == stat.Gid {
-		return nil
-	}
-	return fmt.Errorf("cannot keep its group (ID %d), which decides who may read it: %w; run as a member of that group",
-		stat.Gid, errors.Unwrap(err))
+	return fmt.Errorf("cannot keep its group (ID %d), which decides who may read it: %w; run as a member of that group", gid, err)
 }
