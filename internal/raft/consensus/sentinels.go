@@ -8,7 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 )
 
-// checkSentinels keeps a voter's sentinels to all other nodes (S12). Once a second it notes the nodes
+// checkSentinels keeps the sentinels to other nodes (S12). Once a second a voter notes the nodes
 // whose crash it would not detect. It is called on each tick, and when this node gets a vote.
 func (m *member) checkSentinels() {
 	survey := m.tick%retryTicks == 0
@@ -18,7 +18,7 @@ func (m *member) checkSentinels() {
 
 	check := func(id uint64, c *crash.Contact, addr string) {
 		m.detector.CheckSentinel(id, c, addr)
-		if !survey {
+		if !survey || !m.votes(m.id) {
 			return
 		}
 		if obstacle := c.Obstacle(m.tick); obstacle != "" {
@@ -37,8 +37,11 @@ func (m *member) checkSentinels() {
 	}
 }
 
+// NeedsFIN is also true for the learners of a single voter, whose crash no other voter could report
+// to gossip. Their reports end no session; see Report.
 func (h crashHost) NeedsFIN() bool {
-	return h.m.votes(h.m.id) && !h.m.noCrashDetection && !h.m.cfg.RefusalMeansCrash
+	watches := h.m.votes(h.m.id) || len(h.m.voters()) == 1
+	return watches && !h.m.noCrashDetection && !h.m.cfg.RefusalMeansCrash
 }
 
 var errOtherIncarnation = errors.New("another incarnation has answered")

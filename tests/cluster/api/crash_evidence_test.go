@@ -120,6 +120,33 @@ func TestSentinelsAreReady(t *testing.T) {
 	}
 }
 
+// Members shows the crash of a single voter at once, although no voter is left to see it. A firewall
+// that rejects is no crash there either (S12).
+func TestLearnerSeesCrashOfOnlyVoter(t *testing.T) {
+	long.Test(t)
+	kithtest.Virtual(t, 2, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		time.Sleep(5 * time.Second)
+		voter := sim.AwaitLeader(t, c)
+		learner := sim.OtherNodes(c, voter)[0]
+
+		c.Network().Reject(c.Addr(voter.Name()))
+		c.ResetConnections(voter.Name())
+		time.Sleep(atOnce)
+		if s := learner.Status(); s.Failed > 0 {
+			t.Errorf("the voter behind a firewall is shown as failed: %+v", s.Missing)
+		}
+		c.Heal()
+		time.Sleep(15 * time.Second)
+
+		c.Kill(voter.Name())
+		time.Sleep(atOnce)
+		if s := learner.Status(); s.Failed != 1 || s.Consensus.RefusalsForged {
+			t.Errorf("after the crash, %d nodes have failed, and RefusalsForged is %t", s.Failed, s.Consensus.RefusalsForged)
+		}
+	})
+}
+
 // A learner that has got a vote takes part in crash detection: here no majority is left without it.
 func TestPromotedLearnerDetectsCrashes(t *testing.T) {
 	long.Test(t)
