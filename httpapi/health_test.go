@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/kithtest"
 )
 
@@ -72,11 +73,11 @@ func TestLivez(t *testing.T) {
 		{"without consensus", 200, nil},
 		{"before the bootstrap", 200, &kith.ConsensusStatus{State: "bootstrapping"}},
 		{"running", 200, &kith.ConsensusStatus{State: "follower", Ticked: time.Now()}},
-		{"stuck", 503, &kith.ConsensusStatus{State: "follower", Ticked: time.Now().Add(-2 * stalledAfter)}},
-		{"waiting for a full disk", 200, &kith.ConsensusStatus{State: "follower", Ticked: time.Now().Add(-2 * stalledAfter), Problem: "no space left"}},
-		{"stalled for a moment", 200, &kith.ConsensusStatus{State: "stalled", Stalled: stalledAfter / 2, Problem: "fsync"}},
-		{"a disk that hangs", 503, &kith.ConsensusStatus{State: "stalled", Stalled: 2 * stalledAfter, Problem: "fsync"}},
-		{"stalled by a full disk", 200, &kith.ConsensusStatus{State: "stalled", Stalled: 2 * stalledAfter, Problem: "no space", DiskFull: true}},
+		{"stuck", 503, &kith.ConsensusStatus{State: "follower", Ticked: time.Now().Add(-2 * health.StalledAfter)}},
+		{"waiting for a full disk", 200, &kith.ConsensusStatus{State: "follower", Ticked: time.Now().Add(-2 * health.StalledAfter), Problem: "no space left"}},
+		{"stalled for a moment", 200, &kith.ConsensusStatus{State: "stalled", Stalled: health.StalledAfter / 2, Problem: "fsync"}},
+		{"a disk that hangs", 503, &kith.ConsensusStatus{State: "stalled", Stalled: 2 * health.StalledAfter, Problem: "fsync"}},
+		{"stalled by a full disk", 200, &kith.ConsensusStatus{State: "stalled", Stalled: 2 * health.StalledAfter, Problem: "no space", DiskFull: true}},
 		{"without a majority", 200, &kith.ConsensusStatus{State: "candidate", Ticked: time.Now()}},
 		{"a halted member", 200, &kith.ConsensusStatus{State: "halted", Problem: "removed"}},
 		{"a halted observer", 503, &kith.ConsensusStatus{State: "halted", Problem: "another cluster", Observer: true}},
