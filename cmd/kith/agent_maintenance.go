@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kith-go/kith/internal/node/systemd"
 )
 
 // maintenanceVariable keeps an agent from starting its node. Commands that change a state directory
@@ -30,7 +32,9 @@ func (a *app) waitInMaintenance(ctx context.Context, o agentOptions, reason stri
 	if err != nil {
 		return usageError(err)
 	}
-	log.Warn("maintenance: no node runs until the agent starts without $"+maintenanceVariable, "reason", reason)
+	const status = "maintenance: no node runs until the agent starts without $" + maintenanceVariable
+	log.Warn(status, "reason", reason)
+	defer systemd.Idle(ctx, status).Close(nil)
 
 	if o.api.HealthAddr == "" {
 		<-ctx.Done()

@@ -127,6 +127,8 @@ var environment = map[string]bool{
 
 	"internal/node/messaging/clients.go": true, // $KITH_MESSAGE_CLIENTS
 
+	"internal/node/systemd/service.go": true, // $NOTIFY_SOCKET
+
 	"internal/mutation/on.go": true, // $KITH_MUTATION, in builds with deliberate bugs only
 }
 

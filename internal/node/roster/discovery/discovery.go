@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/roster/peerlist"
@@ -85,6 +86,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		if status.update(found.names(), waits, remedies(seeds, found, cfg.Report.Expect)) {
 			backoff.Reset()
 		}
+		duty.ReportWaiting(ctx, "waiting for the expected nodes: "+status.waits)
 		backoff.Sleep(ctx)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/net/link"
@@ -95,6 +96,10 @@ func (s *search) run(ctx context.Context) (answer, error) {
 	defer review.Stop()
 
 	for patient := false; ; {
+		if s.patience == 0 {
+			duty.ReportWaiting(ctx, "waiting for a member: "+s.failure().Error())
+		}
+
 		select {
 		case <-next.C:
 			if contact, ok := s.take(); ok {
