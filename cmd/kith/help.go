@@ -90,7 +90,8 @@ func environmentTopic() *cobra.Command {
                      count as not set
   KITH_API           the agent that commands ask, host:port, a URL or unix:PATH; several
                      with commas: if one cannot be reached, the next one is asked.
-                     Default: this user's node on this machine, else 127.0.0.1:2033
+                     Default: this user's node on this machine, else that of the only
+                     service in /var/lib, else 127.0.0.1:2033
   KITH_NODE          without KITH_API, the name of this user's node that commands ask
   KITH_CA_FILE       the certificates to trust for an agent that uses TLS
   KITH_TOKEN_FILE    the file with the token for the agent; not needed for this user's own
@@ -102,6 +103,8 @@ func environmentTopic() *cobra.Command {
                      Default: /var/lib/kith for root
   XDG_STATE_HOME     other users' agents keep their state in kith/ there, default
                      ~/.local/state
+  NOTIFY_SOCKET      where an agent reports its state; set by systemd, like WATCHDOG_USEC
+                     and WATCHDOG_PID. Commands that kith runs get none of the three
   NO_COLOR           no colours, if set; there are none outside a terminal
 
 Variables that "kith lock" and "kith run" set for the commands that they run: KITH_API,

@@ -50,7 +50,15 @@ step under "timeout". A daemon with its own session (setsid) continues.
 
 --try does not wait: if others hold the lock, the exit code is 11. After --timeout it is
 124. --limit makes the lock a semaphore: COMMAND runs only while no more than that number
-hold it, whatever limits others use.`,
+hold it, whatever limits others use.
+
+An interrupt while kith waits is exit code 130, and a COMMAND that SIGTERM ends gives 143.
+Tell systemd that neither is a failure:
+
+  [Service]
+  ExecStart=/usr/bin/kith lock report /usr/local/bin/report
+  SuccessExitStatus=130 143
+  KillMode=mixed`,
 		Example: `  kith lock backup ./backup.sh --full
   kith lock --try nightly /usr/local/bin/report          in every replica's crontab
   kith lock --limit 3 builders -- make -j4

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,32 +11,76 @@ import (
 	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/node/setup/apidir"
-	"github.com/kith-go/kith/internal/raft/statedir"
 )
 
-// This file finds the nodes of services and of other users. Commands say how to reach them, but
-// never choose such a node: it may belong to another cluster, and its user controls its answers.
+// This file finds the nodes of services and of other users. Such a node may belong to any cluster, and
+// its user controls its answers. So commands choose it only if root has installed it, and no other
+// node can be meant. Otherwise they say how to reach it.
 
-// serviceParents returns patterns for the places where services keep their state by default.
-func serviceParents() []string {
-	return []string{"/var/lib/*", statedir.HomeParent("/var/lib/*"), statedir.HomeParent("/home/*")}
+// serviceParent returns the directory of the only service whose node runs on this machine. It returns
+// "" if the user has said where to look, or has nodes in the directories own. Those count even while
+// they are down, so that their restart sends no command to another cluster. For the same reason, a
+// command never changes its choice.
+func (a *app) serviceParent(own []string) string {
+	told := cmp.Or(a.getenv("STATE_DIRECTORY"), a.api, a.getenv("KITH_API"), a.tokenFile, a.getenv("KITH_TOKEN_FILE")) != ""
+	hasNodes := func(parent string) bool { return len(apidir.NodeDirs(parent)) > 0 }
+	if a.service != "" || told || slices.ContainsFunc(own, hasNodes) {
+		return a.service
+	}
+
+	var parent string
+	var only ownNode
+	for _, dir := range globAll(a.defaults.services) {
+		for _, e := range apidir.Scan(dir) {
+			switch node := ownNode(e); {
+			case !node.runs():
+			case parent != "" && !sameFile(node.Socket, only.Socket): // with DynamicUser, a node has two paths
+				return ""
+			case !belongsTo(only, parent):
+				parent, only = dir, node
+			}
+		}
+	}
+
+	if belongsTo(only, parent) && (only.occupies(a.defaults.addr) || !answers("tcp", a.defaults.addr)) {
+		a.service = parent
+	}
+	return a.service
+}
+
+// belongsTo reports whether a node has its socket in a state directory in parent, and runs as the owner
+// of parent. Any user may have put other nodes there, if a directory is writable for all.
+func belongsTo(node ownNode, parent string) bool {
+	dir, dirErr := os.Stat(parent)
+	socket, socketErr := os.Lstat(node.Socket)
+	if dirErr != nil || socketErr != nil || node.Secondary || filepath.Dir(node.Socket) != node.Home {
+		return false
+	}
+
+	owner, _ := safefile.Owner(dir)
+	user, _ := safefile.Owner(socket)
+	return socket.Mode().Type() == fs.ModeSocket && user == owner
+}
+
+func globAll(patterns []string) (all []string) {
+	for _, pattern := range patterns {
+		paths, _ := filepath.Glob(pattern) // the pattern is valid
+		all = append(all, paths...)
+	}
+	return all
 }
 
 // otherParents returns the directories with nodes that commands do not search. It returns none if the
 // user has chosen a directory.
-func (a *app) otherParents() (found []string) {
+func (a *app) otherParents() []string {
 	if a.getenv("STATE_DIRECTORY") != "" {
 		return nil
 	}
 
 	own := a.stateParents()
-	for _, pattern := range a.defaults.services {
-		parents, _ := filepath.Glob(pattern) // the pattern is valid
-		found = append(found, filter(parents, func(parent string) bool {
-			return !slices.Contains(own, parent) && len(apidir.NodeDirs(parent)) > 0
-		})...)
-	}
-	return found
+	return filter(globAll(slices.Concat(a.defaults.services, a.defaults.homes)), func(parent string) bool {
+		return !slices.Contains(own, parent) && len(apidir.NodeDirs(parent)) > 0
+	})
 }
 
 // withOtherNodes adds to a hint, which may be "", how to reach the nodes of services.

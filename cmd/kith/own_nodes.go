@@ -24,12 +24,19 @@ import (
 type defaults struct {
 	stateDir string   // has the state directories of root's nodes
 	services []string // patterns for such directories of services
+	homes    []string // and of other users
 	tempDir  string
 	addr     string // of an agent of any user
 }
 
 func systemDefaults() defaults {
-	return defaults{stateDir: statedir.SystemParent, services: serviceParents(), tempDir: os.TempDir(), addr: client.DefaultAddr}
+	return defaults{
+		stateDir: statedir.SystemParent,
+		services: []string{"/var/lib/*", statedir.HomeParent("/var/lib/*")},
+		homes:    []string{statedir.HomeParent("/home/*")},
+		tempDir:  os.TempDir(),
+		addr:     client.DefaultAddr,
+	}
 }
 
 // ownNode is a node of this user that runs, or has run, on this machine.
@@ -52,8 +59,17 @@ func answers(network, address string) bool {
 	return true
 }
 
-// stateParents returns the directories that may have the state directories of this user's nodes.
+// stateParents returns the directories in which commands search for state directories.
 func (a *app) stateParents() []string {
+	parents := a.ownParents()
+	if service := a.serviceParent(parents); service != "" {
+		parents = append(parents, service)
+	}
+	return parents
+}
+
+// ownParents returns the directories that may have the state directories of this user's nodes.
+func (a *app) ownParents() []string {
 	parents := locate.StateParents(a.getenv, a.defaults.stateDir)
 	if temp := apidir.TempParent(a.defaults.tempDir); a.defaults.tempDir != "" && apidir.CheckPrivate(temp) == nil {
 		parents = append(parents, temp)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,12 +13,18 @@ import (
 	"github.com/kith-go/kith/cmd/kith/internal/supervise"
 )
 
+// cleanUpRetry is how often a new standby checks whether it may run the stop script.
+const cleanUpRetry = time.Second
+
 // runCommand is kith run.
 type runCommand struct {
 	groupMember
 	count       uint32
 	start, stop string
 	command     *supervise.Command // nil: only the scripts
+
+	local   *supervise.LocalGroup
+	cleaned bool // the stop script has run, or there is none
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -45,6 +52,9 @@ member is no longer one of the first, and whenever kith ends, even if it is kill
 may run once too often, so they must be idempotent. A service that the start script leaves
 running must leave its process group, as daemons do; other processes are ended first.
 
+The stop script of an earlier process may have been killed. So a new member that has to
+wait runs --stop once, as soon as no member of the group is active on this machine.
+
 COMMAND, or the shell command --exec, is started after the first --start. When it ends,
 or --start fails, kith runs --stop, leaves the group, and ends with that exit code, 128+n
 for signal n. Signals are forwarded to COMMAND. Without one, an interrupt is exit code 0.
@@ -55,7 +65,34 @@ can. --stop should take no longer than an eighth of --ttl.
 
 The scripts see their member as * in "kith members GROUP"; "kith help environment" lists
 $KITH_RANK, $KITH_LEADER and others. "kith set --if-held" writes only while the member is
-among the first --count.`,
+among the first --count.
+
+When kith is killed under systemd, the stop script is killed with it. Repeat the script in
+ExecStopPost, as in this unit for a floating address:
+
+  [Unit]
+  Wants=network-online.target
+  After=network-online.target kith.service
+  StartLimitIntervalSec=0
+
+  [Service]
+  ExecStart=/usr/bin/kith run address \
+    --start 'ip address replace 10.0.0.100/24 dev eth0' \
+    --stop 'ip address flush to 10.0.0.100'
+  ExecStopPost=ip address flush to 10.0.0.100
+  Restart=always
+  RestartSec=1
+  KillMode=mixed
+  CapabilityBoundingSet=CAP_NET_ADMIN CAP_DAC_OVERRIDE
+  NoNewPrivileges=yes
+  ProtectSystem=strict
+  ProtectHome=yes
+  PrivateDevices=yes
+  RestrictNamespaces=yes
+  SystemCallFilter=@system-service
+
+  [Install]
+  WantedBy=multi-user.target`,
 		Example: `  kith run mysql -count 3 -start start-mysql.sh -stop stop-mysql.sh
   kith run api --count 3 --name $HOSTNAME -- /usr/sbin/apid --foreground
   kith run db --preempt 30s --start promote.sh --stop demote.sh
@@ -88,6 +125,10 @@ among the first --count.`,
 			if done, err := a.runHolder(); done {
 				return err
 			}
+
+			r.local = supervise.OpenLocalGroup(r.group)
+			defer r.local.Close()
+			r.cleaned = r.stop == ""
 			return r.keep(cmd.Context(), r.serve)
 		},
 	}
@@ -110,6 +151,7 @@ func (r *runCommand) serve(ctx context.Context, session *session, member client.
 	defer stop()
 	var now supervise.Position
 	for {
+		var retry <-chan time.Time
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():
@@ -118,6 +160,11 @@ func (r *runCommand) serve(ctx context.Context, session *session, member client.
 				return false, lost("membership in", r.group, context.Cause(member.Context()))
 			case now = <-moves:
 				waiting = !r.within(now)
+			case <-retry:
+			}
+
+			if waiting && !r.cleaned {
+				r.cleaned, retry = r.cleanUp(ctx, session, member, now), time.After(cleanUpRetry)
 			}
 		}
 
@@ -126,7 +173,12 @@ func (r *runCommand) serve(ctx context.Context, session *session, member client.
 		s.Moves, s.Within, s.Position = moves, r.within, now
 		s.Env = func(p supervise.Position) []string { return r.env(session, member, p) }
 
-		switch o := s.Run(ctx); {
+		leave := r.local.Enter(ctx)
+		o := s.Run(ctx)
+		leave()
+		r.cleaned = r.cleaned || o.Stopped
+
+		switch {
 		case o.Lost != nil && !o.Signaled:
 			return false, lost("membership in", r.group, o.Lost)
 		case o.Lost != nil && o.Begun:
@@ -137,6 +189,20 @@ func (r *runCommand) serve(ctx context.Context, session *session, member client.
 			return true, nil
 		} // no longer among the first
 	}
+}
+
+// cleanUp runs the stop script of a standby, and reports false if a member may be active on this
+// machine, whose work the script would undo.
+func (r *runCommand) cleanUp(ctx context.Context, session *session, member client.Member, p supervise.Position) bool {
+	// The name shows the members that r.local misses, such as programs with the library.
+	active, _, err := session.Client().Members(ctx, r.group, int(r.count))
+	if err != nil || slices.Contains(active, hostName()) {
+		return false
+	}
+
+	s := r.supervisor(session, member.Context())
+	s.Stop = r.stop
+	return r.local.IfIdle(func() { s.CleanUp(r.env(session, member, p)) })
 }
 
 // within reports whether the jobs run at a position.

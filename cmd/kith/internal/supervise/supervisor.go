@@ -113,6 +113,8 @@ type Outcome struct {
 	Signaled bool
 	// Begun means that the supervisor has started the command, or tried to.
 	Begun bool
+	// Stopped means that the stop script has run.
+	Stopped bool
 }
 
 // Run runs the jobs until the command ends, a script fails, the lock or position is lost, or a
@@ -424,6 +426,7 @@ func (s *Supervisor) end() {
 
 	if s.Stop != "" {
 		s.runStop()
+		s.outcome.Stopped = true
 	}
 }
 
