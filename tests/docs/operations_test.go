@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/notify"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
@@ -31,9 +31,7 @@ var forAgents = strings.NewReplacer(
 	"/etc/peers.json", "/etc/kith/peers.json",
 	"/etc/shop.key", "/etc/kith/key",
 	":/etc/\n", ":/etc/kith/\n",
-	" /etc/shop.env", "",
 	"sudo -u shop ", "",
-	"localhost:2034", "localhost:2033",
 	"shop", "kith",
 )
 
@@ -120,7 +118,6 @@ type machine struct {
 }
 
 func newSite(t *testing.T) *site {
-	need.Program(t, "curl", "curl")
 	s := &site{dir: t.TempDir(), port: int(ports.Reserve(t)), machines: make(map[string]*machine)}
 	s.kith = filepath.Join(s.dir, "bin", "kith")
 	run(t, root, nil, "go", "build", "-o", s.kith, "./cmd/kith")
@@ -247,9 +244,10 @@ func (m *machine) systemctl(t *testing.T, verb string) {
 		m.agent = nil
 	}
 	if verb != "stop" && verb != "disable --now" {
-		env := append(m.environment(), "PEERS_SYNC_URL="+m.listURL)
+		systemd := notify.Listen(t)
+		env := append(m.environment(), "PEERS_SYNC_URL="+m.listURL, systemd.Env())
 		m.agent = start(t, filepath.Join(m.dir, "root"), env, "sh", "-c", "exec "+m.translate(unitCommand(t))+m.flags())
-		wait.Until(t, "the agent of "+m.name+" is ready", func() bool { return m.agent.contains("ready name=") })
+		systemd.Await(t, "READY=1")
 	}
 }
 
@@ -270,8 +268,7 @@ func (m *machine) translate(command string) string {
 		return m.dir + path
 	})
 	port, control := strconv.Itoa(m.port), strconv.Itoa(m.port+1000)
-	return strings.NewReplacer("/usr/local/bin/", "", "localhost:2033", m.api,
-		"10.0.0.", "127.0.1.", "6000", port, "7000", control).Replace(command)
+	return strings.NewReplacer("/usr/local/bin/", "", "10.0.0.", "127.0.1.", "6000", port, "7000", control).Replace(command)
 }
 
 // restore is the inverse of translate. It keeps the columns of tables aligned.

@@ -27,19 +27,11 @@ var (
 func TestDeployGuide(t *testing.T) {
 	long.Test(t)
 	need.Program(t, "curl", "curl")
-	guide := strings.ReplaceAll(readFile(t, checkout(t), "docs/deploy.md"), "https://config.example.org", "http://10.1.0.254")
+	guide, files := buildGuide(t)
 	operations := strings.ReplaceAll(readFile(t, checkout(t), "docs/operations.md"),
 		"sudo -u shop", "setpriv --reuid shop --regid shop --clear-groups") // the systems have no sudo
 
-	files := t.TempDir()
-	for _, m := range savedFile.FindAllStringSubmatch(guide, -1) {
-		must(t, os.WriteFile(filepath.Join(files, m[1]), []byte(m[2]), 0o600))
-	}
-	sh := newShell(t, checkout(t), "CGO_ENABLED=0")
-	sh.run("go", "build", "-o", filepath.Join(files, "shop"), filepath.Join(files, "main.go"))
-	sh.run("go", "build", "-o", filepath.Join(files, "kith"), "./cmd/kith")
-	sh.run("go", "build", "-o", filepath.Join(files, "lists"), "./tests/install/testdata/shop")
-	sh.run("go", "build", "-o", filepath.Join(files, "orders"), "./examples/orders")
+	newShell(t, checkout(t), "CGO_ENABLED=0").run("go", "build", "-o", files, "./examples/orders")
 
 	for name, sections := range map[string][]string{
 		"file":        {"A file in /etc"},
@@ -54,6 +46,8 @@ func TestDeployGuide(t *testing.T) {
 			s.follow(guide, sections...)
 			s.follow(guide, "4. Start")
 			s.checkCluster()
+			s.follow(guide, "5. Roll out a release")
+			s.machines["charlie"].run("curl -sf localhost:2034/readyz")
 
 			if name == "file" {
 				s.addAndRemove(guide, operations)
@@ -78,6 +72,21 @@ func TestDeployGuide(t *testing.T) {
 	}
 }
 
+// buildGuide returns the text of docs/deploy.md, and a directory with its files and programs.
+func buildGuide(t *testing.T) (guide, files string) {
+	guide = strings.ReplaceAll(readFile(t, checkout(t), "docs/deploy.md"), "https://config.example.org", "http://10.1.0.254")
+	files = t.TempDir()
+	for _, m := range savedFile.FindAllStringSubmatch(guide, -1) {
+		must(t, os.WriteFile(filepath.Join(files, m[1]), []byte(m[2]), 0o600))
+	}
+
+	sh := newShell(t, checkout(t), "CGO_ENABLED=0")
+	sh.run("go", "build", "-o", filepath.Join(files, "shop"), filepath.Join(files, "main.go"))
+	sh.run("go", "build", "-o", filepath.Join(files, "kith"), "./cmd/kith")
+	sh.run("go", "build", "-o", filepath.Join(files, "lists"), "./tests/install/testdata/shop")
+	return guide, files
+}
+
 // site is a laptop and three machines in one network. The laptop also serves the list.
 type site struct {
 	t        *testing.T
@@ -85,8 +94,7 @@ type site struct {
 }
 
 // prepareMachine begins the first script of each system of a site.
-const prepareMachine = `ip address del 10.0.0.1/32 dev lo; mkdir -p /usr/local/bin /etc/systemd/system
-	echo 'PATH=/usr/local/bin:$PATH' >.profile; `
+const prepareMachine = `ip address del 10.0.0.1/32 dev lo; mkdir -p /usr/local/bin /etc/systemd/system; `
 
 // newSite gives the laptop all files of a directory.
 func newSite(t *testing.T, files string) site {
@@ -152,12 +160,10 @@ func (s site) do(m system, command string) {
 			target := s.machines[copied[2]].hostPath(copied[3] + filepath.Base(file))
 			must(s.t, os.WriteFile(target, []byte(readFile(s.t, m.hostPath(file))), 0o644))
 		}
-	case strings.HasPrefix(command, "export "):
-		m.run("echo " + command + " >>.profile")
 	case strings.HasPrefix(command, "kith get "), strings.HasPrefix(command, "kith peers explain"):
-		m.await(". ./.profile; " + command)
+		m.await(command)
 	default:
-		m.run(fmt.Sprintf(". ./.profile; timeout %.0f sh -e <<'END'\n%s\nEND", wait.Patience.Seconds(), command))
+		m.run(fmt.Sprintf("timeout %.0f sh -e <<'END'\n%s\nEND", wait.Patience.Seconds(), command))
 	}
 }
 
@@ -165,7 +171,7 @@ func (s site) do(m system, command string) {
 func (s site) checkCluster() {
 	s.t.Helper()
 	for _, name := range replicaNames {
-		s.machines[name].await(`. ./.profile; kith status && test "$(kith get motd)" = "good morning"`)
+		s.machines[name].await(`kith status && test "$(kith get motd)" = "good morning"`)
 	}
 }
 
@@ -176,7 +182,7 @@ func (s site) addAndRemove(guide, operations string) {
 	s.follow(forDelta.Replace(guide), "2. Install it")
 
 	s.follow(operations, "Add a machine")
-	s.machines["delta"].await(". ./.profile; STATE_DIRECTORY=/var/lib/shop kith get motd")
+	s.machines["delta"].await("kith get motd")
 	s.checkCluster()
 
 	s.follow(operations, "Remove a machine")
@@ -201,5 +207,5 @@ func (s site) replaceUnderNewName(operations string) {
 	charlie.run("install -m 644 peers.json /etc; systemctl start shop")
 
 	s.checkCluster()
-	alpha.await(". ./.profile; kith peers explain | grep 'foxtrot.*voter'")
+	alpha.await("kith peers explain | grep 'foxtrot.*voter'")
 }

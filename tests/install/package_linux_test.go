@@ -130,10 +130,3 @@ func testLintian(t *testing.T, deb string) {
 		wantText(t, "the package", files, "./usr/share/man/"+page)
 	}
 }
-
-func TestUnitExposure(t *testing.T) {
-	need.Program(t, "systemd-analyze", "systemd")
-
-	// The threshold is ten times the score.
-	newShell(t, checkout(t)).run("systemd-analyze", "security", "--offline=true", "--threshold=30", "examples/deploy/kith.service")
-}

@@ -57,8 +57,9 @@ func testService(t *testing.T, deb string) {
 	s.run("dpkg --install new.deb; umask 077" + firstStart + "kith keygen --output /etc/kith/token")
 	s.addFlags(listen + "--http-token-file /etc/kith/token --backup-dir /var/lib/kith-backups --backup-every 1s")
 	s.run("systemctl enable --now kith")
-	s.await("kith set motd hello")
+	s.run("kith set motd hello")
 	s.wantAgent("kith", "hello")
+	s.await("systemctl status kith | grep 'Status: \"alpha is the leader'")
 	s.want("grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/$("+agentProcess+")/status | cut -f2 | xargs", "0000000000000000 1 2")
 	s.wantPeersFileWritten()
 	for _, part := range []string{"key", "peers file"} {
@@ -91,6 +92,14 @@ func testService(t *testing.T, deb string) {
 	process := s.run(agentProcess)
 	s.run("kill -KILL " + process)
 	s.await("test $(" + agentProcess + ") -gt " + process)
+	s.wantAgent("kith", "hello")
+
+	t.Log("the agent hangs")
+	s.run("printf '%s\\n' '[Service]' WatchdogSec=5 >/etc/systemd/system/kith.service.d/watchdog.conf; systemctl daemon-reload; systemctl restart kith")
+	process = s.run(agentProcess)
+	s.run("kill -STOP " + process + "; rm /etc/systemd/system/kith.service.d/watchdog.conf")
+	s.await("test $(" + agentProcess + ") -gt " + process)
+	s.run("systemctl daemon-reload; systemctl restart kith")
 	s.wantAgent("kith", "hello")
 
 	t.Log("root recovers the state")

@@ -100,7 +100,7 @@ func newCgroup(t *testing.T) *os.File {
 // try runs a shell script as the system's root, and returns its output without surrounding space.
 func (s system) try(script string) (string, error) {
 	cmd := exec.CommandContext(s.t.Context(), "nsenter", "--target", s.pid, "--all", "sh", "-ec", "umask 022; cd; "+script)
-	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin", "HOME=/root"}
+	cmd.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root"}
 
 	out, err := cmd.CombinedOutput()
 	if err != nil {
