@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/kith-go/kith/internal/base/disk"
@@ -100,10 +101,26 @@ func Scan(parent string) (all []Entry) {
 
 // dirsWith returns the directories that contain a file, from parent to two levels below it.
 func dirsWith(parent, file string) (dirs []string) {
-	for _, pattern := range []string{file, "*/" + file, "*/*/" + file} {
-		found, _ := fs.Glob(os.DirFS(parent), pattern) // the pattern is valid
-		for _, name := range found {
-			dirs = append(dirs, filepath.Dir(filepath.Join(parent, filepath.FromSlash(name))))
+	if parent == "" {
+		return nil
+	}
+
+	top := []string{filepath.Clean(parent)}
+	below := subdirs(top)
+	return slices.DeleteFunc(slices.Concat(top, below, subdirs(below)), func(dir string) bool {
+		return !exists(filepath.Join(dir, file))
+	})
+}
+
+// subdirs returns the directories and symbolic links in parents. Unlike a glob it spends no system call
+// on other files, of which /var/lib has many.
+func subdirs(parents []string) (dirs []string) {
+	for _, parent := range parents {
+		entries, _ := os.ReadDir(parent) // skips what it cannot read
+		for _, e := range entries {
+			if e.Type()&(fs.ModeDir|fs.ModeSymlink|fs.ModeIrregular) != 0 { // a junction of Windows is irregular
+				dirs = append(dirs, filepath.Join(parent, e.Name()))
+			}
 		}
 	}
 	return dirs
