@@ -9,8 +9,8 @@
 // machines. Otherwise the first machine of a cluster would wait for machines that start after it.
 //
 // A file records the time of the last majority. A held start renews it, so that a second attempt
-// with the same broken release is held too. A reboot voids it. A node that has run without this
-// record is held if a majority of its peers runs.
+// with the same broken release is held too. A reboot voids it. A node whose last run has not
+// kept this record is held if a majority of its peers runs.
 //
 // # Time limits
 //

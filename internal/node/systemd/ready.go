@@ -2,10 +2,12 @@ package systemd
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/kithtype"
 )
 
 const (
@@ -77,9 +79,10 @@ func mayRollOn(ctx context.Context, node Node) bool {
 }
 
 // majorityRuns reports whether the node has peers, and is a majority together with those that run,
-// whether or not they accept it.
+// whether or not they accept it. Observers do not count.
 func majorityRuns(ctx context.Context, node Node) bool {
-	peers, running := node.Checkup(ctx).Peers, 0
+	peers := slices.DeleteFunc(node.Checkup(ctx).Peers, func(p kithtype.PeerCheckup) bool { return p.Observer })
+	running := 0
 	for _, p := range peers {
 		if health.Answers(p.Control) || p.Control.Failure == "key" {
 			running++

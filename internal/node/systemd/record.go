@@ -17,6 +17,7 @@ import (
 
 const (
 	recordFile = "majority"
+	keptSuffix = ".kept"
 
 	// recentMajority is the age up to which a record holds the next start.
 	recentMajority = time.Minute
@@ -28,8 +29,10 @@ const (
 	firstRecordPoll = 100 * time.Millisecond
 )
 
-// record is an empty file. Its time of modification is when the node last had a majority, or 1970
-// if it never had one. Renewing it needs no space on the disk.
+// record is a pair of empty files, of which only the times of modification count. So renewing them
+// needs no space on the disk. One says when the node last had a majority. The other, with keptSuffix,
+// says when a run that keeps the record last finished its set-up. A run outside a unit with Type=notify
+// keeps none, and neither does an earlier release.
 type record struct {
 	path   string               // "" if there is no directory for it
 	uptime func() time.Duration // of the machine
@@ -52,38 +55,51 @@ func recordOf(cfg Config) record {
 
 // read returns the kind of the present start.
 func (r record) read() startKind {
-	info, err := os.Stat(r.path)
 	switch {
-	case err == nil && time.Since(info.ModTime()).Abs() < min(recentMajority, r.uptime()):
+	case r.path == "":
+	case time.Since(modified(r.path)).Abs() < min(recentMajority, r.uptime()):
 		return heldStart
-	case err != nil && r.path != "" && len(apidir.NodeDirs(filepath.Dir(r.path))) > 0:
+	case apidir.LastStart(filepath.Dir(r.path)).After(modified(r.path + keptSuffix)):
 		return unknownStart
 	}
 	return plainStart
 }
 
-// write sets the time of the record, and creates the file if necessary.
-func (r record) write(t time.Time) error {
-	err := os.Chtimes(r.path, t, t)
+// modified returns the zero time for a missing file.
+func modified(path string) time.Time {
+	info, err := os.Stat(path)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// renew sets the time of the record's file with this suffix, and creates the file if necessary.
+func (r record) renew(suffix string) error {
+	if r.path == "" {
+		return errors.New("there is no state directory")
+	}
+
+	path, t := r.path+suffix, time.Now()
+	err := os.Chtimes(path, t, t)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 
-	if err := os.MkdirAll(filepath.Dir(r.path), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(r.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Close(), os.Chtimes(r.path, t, t))
+	return errors.Join(f.Close(), os.Chtimes(path, t, t))
 }
 
 // keep renews the record while the node has a leader or the start is held, until the service closes.
 // A stop counts as the moment at which it began, because the node gives up its leader on purpose.
 func (s *Service) keep(r record) {
-	_, err := os.Stat(r.path)
-	exists, warned := err == nil, false
+	var kept, warned bool
 	var renewed time.Time
 
 	for holds, stopping := false, s.running.Done(); ; {
@@ -93,12 +109,11 @@ func (s *Service) keep(r record) {
 			now.node != nil && now.node.Status().Consensus.Leader != ""
 
 		var err error
-		switch {
-		case holds && (last || time.Since(renewed) >= renewAfter):
-			renewed = time.Now()
-			err, exists = r.write(renewed), true
-		case !exists && now.node != nil && now.start == plainStart:
-			err, exists = r.write(time.Unix(0, 0)), true
+		if holds && (last || time.Since(renewed) >= renewAfter) {
+			err, renewed = r.renew(""), time.Now()
+		}
+		if !kept && now.start != unknownStart && wakeup.IsClosed(s.setUp) {
+			err, kept = errors.Join(err, r.renew(keptSuffix)), true
 		}
 		if err != nil && !warned && now.node != nil {
 			warned = true

@@ -113,7 +113,8 @@ func (u *unit) Status() kithtype.Status {
 
 func (u *unit) Checkup(context.Context) kithtype.Checkup {
 	peer := kithtype.PeerCheckup{Control: kithtype.PortCheckup{Address: "peer:7000", Failure: u.failure}}
-	return kithtype.Checkup{Peers: []kithtype.PeerCheckup{peer, peer}}
+	observer := kithtype.PeerCheckup{Control: kithtype.PortCheckup{Address: "laptop:7000", Failure: "silent"}, Observer: true}
+	return kithtype.Checkup{Peers: []kithtype.PeerCheckup{peer, peer, observer, observer, observer}}
 }
 
 func (u *unit) Context() context.Context { return context.Background() }
@@ -226,20 +227,44 @@ func TestRestartIsHeld(t *testing.T) {
 func TestRestartWithoutRecord(t *testing.T) {
 	for failure, held := range map[string]bool{"": true, "key": true, "refused": false, "silent": false} {
 		virtual(t, "peers "+failure, func(t *testing.T, m *machine) {
-			for _, name := range []string{"lock", statedir.OwnerFile} {
-				if err := os.WriteFile(filepath.Join(m.dir, name), nil, 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-
-			u := m.start()
-			defer u.Close(nil)
-			u.failure = failure
-			u.Attach(u)
-			u.SetUpDone()
-			u.want(!held, "")
+			m.lockState()
+			m.wantHeld(held, failure)
 		})
 	}
+
+	virtual(t, "after going back", func(t *testing.T, m *machine) {
+		m.serve("bravo").stop(0)
+		time.Sleep(time.Second)
+		m.lockState()
+		time.Sleep(long)
+		m.wantHeld(true, "key")
+	})
+	virtual(t, "the last run has kept the record", func(t *testing.T, m *machine) {
+		m.lockState()
+		m.serve("").stop(0)
+		m.wantHeld(false, "key")
+	})
+}
+
+// lockState leaves in the state directory what the start of any node leaves there.
+func (m *machine) lockState() {
+	for _, name := range []string{"lock", statedir.OwnerFile} {
+		path := filepath.Join(m.dir, name)
+		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, time.Now(), time.Now())); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+}
+
+// wantHeld starts a node without a leader, whose peers' control ports have this failure.
+func (m *machine) wantHeld(held bool, failure string) {
+	m.t.Helper()
+	u := m.start()
+	defer u.Close(nil)
+	u.failure = failure
+	u.Attach(u)
+	u.SetUpDone()
+	u.want(!held, "")
 }
 
 func TestStartWaitsForOtherMachines(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/internal/raft/statedir"
@@ -41,6 +42,16 @@ func NodeDirs(parent string) []string {
 	return slices.DeleteFunc(dirsWith(parent, lockFile), func(dir string) bool {
 		return !exists(filepath.Join(dir, statedir.OwnerFile)) && !exists(filepath.Join(dir, entryFile))
 	})
+}
+
+// LastStart returns when a node last started in one of the [NodeDirs] of parent, the zero time if none has.
+func LastStart(parent string) (last time.Time) {
+	for _, dir := range NodeDirs(parent) {
+		if lock, err := os.Lstat(filepath.Join(dir, lockFile)); err == nil && lock.ModTime().After(last) {
+			last = lock.ModTime()
+		}
+	}
+	return last
 }
 
 // lockHolder returns the process that a lock file names, if that process has the file open. It does
