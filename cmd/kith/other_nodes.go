@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/base/safefile"
 	"github.com/kith-go/kith/internal/node/setup/apidir"
+	"github.com/kith-go/kith/internal/raft/statedir"
 )
 
 // This file finds the nodes of services and of other users. Such a node may belong to any cluster, and
@@ -19,8 +21,8 @@ import (
 
 // serviceParent returns the directory of the only service whose node runs on this machine. It returns
 // "" if the user has said where to look, or has nodes in the directories own. Those count even while
-// they are down, so that their restart sends no command to another cluster. For the same reason, a
-// command never changes its choice.
+// they are down, so that their restart sends no command to another cluster. So do other services,
+// except for a diagnosis. For the same reason, a command never changes its choice.
 func (a *app) serviceParent(own []string) string {
 	told := cmp.Or(a.getenv("STATE_DIRECTORY"), a.api, a.getenv("KITH_API"), a.tokenFile, a.getenv("KITH_TOKEN_FILE")) != ""
 	hasNodes := func(parent string) bool { return len(apidir.NodeDirs(parent)) > 0 }
@@ -30,10 +32,12 @@ func (a *app) serviceParent(own []string) string {
 
 	var parent string
 	var only ownNode
-	for _, dir := range globAll(a.defaults.services) {
+	var down []ownNode
+	for _, dir := range filter(globAll(a.defaults.services), hasServiceNode) {
 		for _, e := range apidir.Scan(dir) {
 			switch node := ownNode(e); {
 			case !node.runs():
+				down = append(down, node)
 			case parent != "" && !sameFile(node.Socket, only.Socket): // with DynamicUser, a node has two paths
 				return ""
 			case !belongsTo(only, parent):
@@ -42,10 +46,37 @@ func (a *app) serviceParent(own []string) string {
 		}
 	}
 
+	isOther := func(node ownNode) bool { return !node.Secondary && !sameNode(node, only) }
+	if !a.diagnoses && slices.ContainsFunc(down, isOther) {
+		return ""
+	}
 	if belongsTo(only, parent) && (only.occupies(a.defaults.addr) || !answers("tcp", a.defaults.addr)) {
 		a.service = parent
 	}
 	return a.service
+}
+
+// hasServiceNode reports whether root or the owner of parent has run a node there. Commands read no
+// file of other directories: it might be a pipe.
+func hasServiceNode(parent string) bool {
+	dir, err := os.Stat(parent)
+	return err == nil && slices.ContainsFunc(apidir.NodeDirs(parent), func(home string) bool {
+		lock, err := os.Lstat(filepath.Join(home, "lock"))
+		if err != nil {
+			return false
+		}
+		owner, _ := safefile.Owner(dir)
+		user, _ := safefile.Owner(lock)
+		return user == owner || user == 0
+	})
+}
+
+// sameNode reports whether two state directories are of one node, as when a restore has set the former
+// state aside. Two nodes of a machine cannot have the same control address.
+func sameNode(x, y ownNode) bool {
+	first, firstErr := statedir.Owner(disk.System{}, x.Home)
+	second, secondErr := statedir.Owner(disk.System{}, y.Home)
+	return firstErr == nil && secondErr == nil && first.Name == second.Name && first.Address == second.Address
 }
 
 // belongsTo reports whether a node has its socket in a state directory in parent, and runs as the owner

@@ -2,15 +2,18 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/raft/statedir"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/notify"
 	"github.com/kith-go/kith/internal/testutil/wait"
@@ -84,12 +87,13 @@ func TestCommandsFindOnlyService(t *testing.T) {
 		t.Setenv("STATE_DIRECTORY", parent)
 		return m.serve(m.start(kith.Config{Name: name, Dir: parent}), httpapi.Config{})
 	}
-	status := func() result {
+	command := func(args ...string) result {
 		var out, errs bytes.Buffer
 		a := &app{stdout: &out, stderr: &errs, getenv: func(string) string { return "" }}
 		a.defaults = defaults{stateDir: own, services: []string{lib + "/*"}, addr: "unix:" + filepath.Join(os.DevNull, "no-agent")}
-		return result{a.execute(t.Context(), []string{"status"}), out.String(), errs.String()}
+		return result{a.execute(t.Context(), args), out.String(), errs.String()}
 	}
+	status := func() result { return command("status") }
 
 	serve("shop", filepath.Join(lib, "shop"))
 	status().want(t, exitOK, "shop")
@@ -100,11 +104,40 @@ func TestCommandsFindOnlyService(t *testing.T) {
 	}
 	status().want(t, exitOK, "shop")
 
+	t.Log("a restore has set the former state aside")
+	old := filepath.Join(lib, "shop.old")
+	if err := os.Mkdir(old, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"lock", statedir.OwnerFile, "http.url", "http.json"} {
+		if err := os.Link(filepath.Join(lib, "shop", name), filepath.Join(old, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	command("set", "motd", "hello").want(t, exitOK)
+
+	t.Log("another program has a pipe with the name of a node's file")
+	pipe := filepath.Join(lib, "uploads", "http.url")
+	if err := errors.Join(os.Mkdir(filepath.Dir(pipe), 0o700), syscall.Mkfifo(pipe, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	release := time.AfterFunc(10*time.Second, func() {
+		t.Error("the command waits for the pipe")
+		f, _ := os.OpenFile(pipe, os.O_RDWR, 0)
+		os.Remove(pipe)
+		f.Close()
+	})
+	status().want(t, exitOK, "shop")
+	release.Stop()
+
 	t.Log("a second service runs")
 	mail := serve("mail", filepath.Join(lib, "mail"))
 	status().want(t, exitUnreachable, "STATE_DIRECTORY="+lib+"/mail", "STATE_DIRECTORY="+lib+"/shop")
+
+	t.Log("the second service restarts, and a command may be meant for it")
 	mail.Close()
 	status().want(t, exitOK, "shop")
+	command("set", "motd", "for mail").want(t, exitUnreachable, "STATE_DIRECTORY="+lib+"/mail")
 
 	if os.Geteuid() == 0 {
 		t.Log("another user has planted the node")
