@@ -52,8 +52,8 @@ member is no longer one of the first, and whenever kith ends, even if it is kill
 may run once too often, so they must be idempotent. A service that the start script leaves
 running must leave its process group, as daemons do; other processes are ended first.
 
-The stop script of an earlier process may have been killed. So a new member that has to
-wait runs --stop once, as soon as no member of the group is active on this machine.
+The stop script of an earlier process may have been killed. So on Linux, a new member that
+has to wait runs --stop once, as soon as no member of the group is active on this machine.
 
 COMMAND, or the shell command --exec, is started after the first --start. When it ends,
 or --start fails, kith runs --stop, leaves the group, and ends with that exit code, 128+n

@@ -12,7 +12,7 @@ import (
 // a member is active. A process marks itself as active or as cleaning, and then looks for the other
 // mark. So of two processes that begin at once, at least one sees the other.
 //
-// Marks end with their process. They exist only on Linux; elsewhere, no process sees another.
+// Marks end with their process. They exist only on Linux; without them, no standby runs its script.
 // A LocalGroup is not safe for concurrent use.
 type LocalGroup struct {
 	file             *os.File // nil if there are no marks
@@ -38,7 +38,7 @@ func (g *LocalGroup) Close() {
 // Enter marks this process as active, until leave is called. It blocks while a standby runs its stop
 // script, at most for the time limit of that script, or until ctx ends.
 func (g *LocalGroup) Enter(ctx context.Context) (leave func()) {
-	leave = g.mark(g.active)
+	leave, _ = g.mark(g.active)
 
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout+endTimeout)
 	defer cancel()
@@ -47,9 +47,14 @@ func (g *LocalGroup) Enter(ctx context.Context) (leave func()) {
 	return leave
 }
 
-// IfIdle calls cleanUp unless a member is active, and reports whether it has called it.
-func (g *LocalGroup) IfIdle(cleanUp func()) bool {
-	defer g.mark(g.cleaning)()
+// IfIdle calls cleanUp if it is certain that no member is active. It reports false if one is, so that
+// a later attempt may succeed.
+func (g *LocalGroup) IfIdle(cleanUp func()) (done bool) {
+	remove, ok := g.mark(g.cleaning)
+	if !ok {
+		return true
+	}
+	defer remove()
 	if g.othersMark(g.active) {
 		return false
 	}

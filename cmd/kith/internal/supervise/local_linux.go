@@ -15,20 +15,19 @@ func openMarks() *os.File {
 	return file
 }
 
-func (g *LocalGroup) mark(offset int64) (remove func()) {
-	g.lock(unix.F_OFD_SETLK, unix.F_RDLCK, offset)
-	return func() { g.lock(unix.F_OFD_SETLK, unix.F_UNLCK, offset) }
+func (g *LocalGroup) mark(offset int64) (remove func(), ok bool) {
+	_, ok = g.lock(unix.F_OFD_SETLK, unix.F_RDLCK, offset)
+	return func() { g.lock(unix.F_OFD_SETLK, unix.F_UNLCK, offset) }, ok
 }
 
 func (g *LocalGroup) othersMark(offset int64) bool {
-	return g.lock(unix.F_OFD_GETLK, unix.F_WRLCK, offset) != unix.F_UNLCK
+	kind, ok := g.lock(unix.F_OFD_GETLK, unix.F_WRLCK, offset)
+	return ok && kind != unix.F_UNLCK
 }
 
-// lock returns the type of lock that fcntl reports, F_UNLCK if it fails.
-func (g *LocalGroup) lock(command int, kind int16, offset int64) int16 {
+// lock returns the type of lock that fcntl reports, and whether it has succeeded.
+func (g *LocalGroup) lock(command int, kind int16, offset int64) (int16, bool) {
 	lock := unix.Flock_t{Type: kind, Start: offset, Len: 1}
-	if g.file == nil || unix.FcntlFlock(g.file.Fd(), command, &lock) != nil {
-		return unix.F_UNLCK
-	}
-	return lock.Type
+	ok := g.file != nil && unix.FcntlFlock(g.file.Fd(), command, &lock) == nil
+	return lock.Type, ok
 }

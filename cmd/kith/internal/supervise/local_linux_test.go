@@ -31,3 +31,9 @@ func TestLocalGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestLocalGroupWithoutMarks(t *testing.T) {
+	g := OpenLocalGroup(t.TempDir())
+	g.Close() // from now on each lock fails
+	g.IfIdle(func() { t.Error("a standby that cannot see other members has run its stop script") })
+}
