@@ -25,6 +25,7 @@ var onlyIn = map[string]string{
 	"github.com/anishathalye/": "tests/check",
 	"github.com/pebbe/zmq4":    "transport/zmq",
 	"github.com/fsnotify/":     "internal/base/filewatch",
+	"github.com/coreos/":       "internal/node/systemd",
 	"github.com/redis/":        "gateway/redis",
 	"github.com/prometheus/":   "metrics",
 	"golang.org/x/crypto":      "transport/zmtp",
