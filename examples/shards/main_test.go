@@ -67,7 +67,7 @@ func TestCountsSurvive(t *testing.T) {
 	round()
 }
 
-// TestNoOtherRoutes: dependencies add /debug/vars, with the command line, to http.DefaultServeMux.
+// TestNoOtherRoutes: a dependency could add /debug/vars, with the command line, to http.DefaultServeMux.
 func TestNoOtherRoutes(t *testing.T) {
 	addr := ports.Addr(t)
 	replicas.New(t, "alpha").Start("alpha", "-http", addr)

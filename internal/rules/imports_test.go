@@ -26,9 +26,12 @@ var onlyIn = map[string]string{
 	"github.com/pebbe/zmq4":    "transport/zmq",
 	"github.com/fsnotify/":     "internal/base/filewatch",
 	"github.com/redis/":        "gateway/redis",
-	"github.com/prometheus/":   "metrics",
 	"golang.org/x/crypto":      "transport/zmtp",
 	"golang.org/x/text":        "internal/base/textfile",
+
+	"github.com/prometheus/client_golang": "metrics",
+	"github.com/prometheus/common":        "internal/scrape",
+	"github.com/prometheus/procfs":        "internal/scrape",
 
 	"github.com/hashicorp/memberlist": "membership",
 	"github.com/hashicorp/serf":       "membership",

@@ -1,13 +1,16 @@
-package metrics
+package scrape
 
 import (
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/duty"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -18,17 +21,31 @@ const maxFunctions = 100
 // consensusStates are the values of [kith.ConsensusStatus].State.
 var consensusStates = []string{"bootstrapping", "joining", "leader", "follower", "candidate", "learner", "observer", "stalled", "not a member", "lost", "halted"}
 
-type collector struct {
-	node   Node
-	others *otherPeers
+// Node is the subset of a node's methods that a [Collector] uses.
+type Node interface {
+	Status() kith.Status
+	Members() []membership.Member
+	MessageStats() transport.Stats
+	DroppedLogRecords() uint64
+	ShardSets() ([]shard.Status, error)
+	ShardStats() []shard.Stats
+	Sys() backend.Replica
+	Duties() *duty.Host
 }
 
-// Describe sends nothing, which is permitted: the metrics are defined where they are collected.
-func (collector) Describe(chan<- *prometheus.Desc) {}
+// Collector reads the metrics of a node. It is safe for concurrent use.
+type Collector struct {
+	node   Node
+	others otherPeers
+}
 
-// Collect implements [prometheus.Collector].
-func (c collector) Collect(ch chan<- prometheus.Metric) {
-	out, s := output(ch), c.node.Status()
+// NewCollector returns a collector for node.
+func NewCollector(node Node) *Collector { return &Collector{node: node} }
+
+// Collect returns the node's current metrics, which the caller owns. It does not block, and keeps
+// working after the node has ended.
+func (c *Collector) Collect() []*dto.MetricFamily {
+	out, s := new(output), c.node.Status()
 	if s.Consensus == nil {
 		s.Consensus = new(kith.ConsensusStatus)
 	}
@@ -50,9 +67,10 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	stats, rest := c.others.update(c.node, named)
 	out.peers(stats.Peers, named, rest)
 	out.messages(stats)
+	return out.sorted()
 }
 
-func (o output) gossip(s kith.Status, members []membership.Member, named map[string]bool) {
+func (o *output) gossip(s kith.Status, members []membership.Member, named map[string]bool) {
 	gauge(o, "kith_missing_peers", "Listed peers that are not alive.", len(s.Missing))
 	const name, help = "kith_gossip_members", "Nodes that gossip knows, including this one: alive, leaving, left or failed."
 	gauge(o, name, help, s.Alive, "status", "alive")
@@ -68,7 +86,7 @@ func (o output) gossip(s kith.Status, members []membership.Member, named map[str
 	}
 }
 
-func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
+func (o *output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 	stateHelp := "1 for the state of this node, 0 for the others: " + strings.Join(consensusStates, ", ") + "."
 	for _, state := range consensusStates {
 		gauge(o, "kith_consensus_state", stateHelp, truth(s.State == state), "state", state)
@@ -96,15 +114,14 @@ func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 	gauge(o, "kith_consensus_connected_voters", "Voters that this node hears from, including itself; 0 while it is stalled.", connected)
 	if s.Syncs > 0 {
 		quantiles := map[float64]float64{0.5: s.SyncP50.Seconds(), 0.99: s.SyncP99.Seconds()}
-		desc := prometheus.NewDesc("kith_disk_sync_seconds", "Time that fsyncs of the log take; the quantiles are of the last 1024.", nil, nil)
-		o <- prometheus.MustNewConstSummary(desc, s.Syncs, s.SyncTime.Seconds(), quantiles)
+		summary(o, "kith_disk_sync_seconds", "Time that fsyncs of the log take; the quantiles are of the last 1024.", s.Syncs, s.SyncTime, quantiles)
 	}
 	gauge(o, "kith_log_bytes", "Size of the log on disk.", s.LogBytes)
 	gauge(o, "kith_snapshot_bytes", "Size of the latest snapshot on disk.", s.SnapshotBytes)
 }
 
 // lags sends the lag of each named member, and the largest of the others.
-func (o output) lags(members []kith.ConsensusMember, named map[string]bool) {
+func (o *output) lags(members []kith.ConsensusMember, named map[string]bool) {
 	lags := make(map[string]uint64)
 	for _, m := range members {
 		if named[m.Name] {
@@ -121,7 +138,7 @@ func (o output) lags(members []kith.ConsensusMember, named map[string]bool) {
 	}
 }
 
-func (o output) state(s *kith.ConsensusStatus) {
+func (o *output) state(s *kith.ConsensusStatus) {
 	counter(o, "kith_changes_total", "Changes of the replicated state: its revision.", s.Revision)
 	gauge(o, "kith_keys", "Keys.", s.Keys)
 	gauge(o, "kith_state_bytes", "Size of the replicated state.", s.StateBytes)
@@ -133,7 +150,7 @@ func (o output) state(s *kith.ConsensusStatus) {
 }
 
 // backups sends the metrics of scheduled backups, or nothing if the cluster schedules no backups.
-func (o output) backups(s *kithtype.BackupStatus) {
+func (o *output) backups(s *kithtype.BackupStatus) {
 	if s == nil {
 		return
 	}
@@ -143,7 +160,7 @@ func (o output) backups(s *kithtype.BackupStatus) {
 	counter(o, "kith_backup_failures_total", "Attempts of this node to make a scheduled backup that failed.", s.Failures)
 }
 
-func (o output) messages(s transport.Stats) {
+func (o *output) messages(s transport.Stats) {
 	counter(o, "kith_message_refused_packets_total", "Packets that were malformed or not allowed.", s.Refused)
 	counter(o, "kith_message_dropped_total", "One-way messages without a handler, and replies that the caller did not read.", s.Dropped)
 	functions := 0

@@ -1,4 +1,4 @@
-package metrics
+package scrape
 
 import (
 	"sync"
@@ -107,7 +107,7 @@ func (o *otherPeers) update(node Node, named map[string]bool) (transport.Stats, 
 
 // peers sends the series of the named peers, and one combined series for all other peers unless rest
 // is nil.
-func (o output) peers(all []transport.PeerStats, named map[string]bool, rest *traffic) {
+func (o *output) peers(all []transport.PeerStats, named map[string]bool, rest *traffic) {
 	inFlight := 0
 	for _, p := range all {
 		switch {
@@ -129,7 +129,7 @@ func (o output) peers(all []transport.PeerStats, named map[string]bool, rest *tr
 	}
 }
 
-func (o output) traffic(peer string, inFlight int, t traffic) {
+func (o *output) traffic(peer string, inFlight int, t traffic) {
 	counter(o, "kith_message_sent_bytes_total", "Bytes sent to a peer.", t.bytesOut, "peer", peer)
 	counter(o, "kith_message_received_bytes_total", "Bytes received from a peer.", t.bytesIn, "peer", peer)
 	counter(o, "kith_message_sent_packets_total", "Packets sent to a peer.", t.packetsOut, "peer", peer)

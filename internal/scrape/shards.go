@@ -1,4 +1,4 @@
-package metrics
+package scrape
 
 import (
 	"time"
@@ -11,7 +11,7 @@ import (
 const maxShardSets = 100
 
 // shards sends the metrics of each set. Individual shards have no metrics.
-func (o output) shards(node Node) {
+func (o *output) shards(node Node) {
 	sets, _ := node.ShardSets() // none while the node has no state
 	for _, set := range sets[:min(len(sets), maxShardSets)] {
 		o.shardSet(set)
@@ -29,7 +29,7 @@ func (o output) shards(node Node) {
 }
 
 // shardSet sends the metrics that describe a set across the whole cluster.
-func (o output) shardSet(set shard.Status) {
+func (o *output) shardSet(set shard.Status) {
 	var unowned, moving, late, quarantined int
 	var longestDrain time.Duration
 	for _, s := range set.Shards {

@@ -1,4 +1,4 @@
-package metrics
+package scrape
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 
 // findings sends the findings of the node by code. Each code has series for at most maxPeers
 // subjects.
-func (o output) findings(s kith.Status) {
+func (o *output) findings(s kith.Status) {
 	type series struct{ code, level, subject string }
 	counts, subjects, warnings := make(map[series]int), make(map[string]int), 0
 	for _, f := range s.Findings {

@@ -1,17 +1,15 @@
-package metrics
+package scrape
 
 import (
 	"strconv"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kith-go/kith/internal/api/usage"
 	"github.com/kith-go/kith/kithtype"
 )
 
 // load sends the totals of the node's usage meter. It omits the names of the users.
-func (o output) load(node Node, writes kithtype.WriteQueue) {
+func (o *output) load(node Node, writes kithtype.WriteQueue) {
 	o.queue(usage.QueueWrites, writes)
 
 	m := usage.Of(node.Sys())
@@ -45,11 +43,9 @@ func (o output) load(node Node, writes kithtype.WriteQueue) {
 	}
 }
 
-func (o output) queue(name string, q kithtype.WriteQueue) {
+func (o *output) queue(name string, q kithtype.WriteQueue) {
 	gauge(o, "kith_queue_waiting", "Work that waits in a queue of this node: writes, uploads, listings or requests.", q.Waiting, "queue", name)
 	counter(o, "kith_queue_dropped_total", "Work whose caller gave up while it waited.", q.Dropped, "queue", name)
 	counter(o, "kith_queue_refused_total", "Work that was refused because the queue was too long.", q.Refused, "queue", name)
-
-	desc := prometheus.NewDesc("kith_queue_wait_seconds", "Time that admitted work has waited.", []string{"queue"}, nil)
-	o <- prometheus.MustNewConstSummary(desc, q.Sent, q.WaitTime.Seconds(), nil, name)
+	summary(o, "kith_queue_wait_seconds", "Time that admitted work has waited.", q.Sent, q.WaitTime, nil, "queue", name)
 }

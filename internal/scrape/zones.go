@@ -1,4 +1,4 @@
-package metrics
+package scrape
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 )
 
 // zones sends the metrics of zones, or nothing if the cluster has no zones.
-func (o output) zones(s kith.Status) {
+func (o *output) zones(s kith.Status) {
 	if s.Zone != "" {
 		gauge(o, "kith_zone_info", "The zone of the node that answers; always 1.", 1, "zone", s.Zone)
 	}
