@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/kith-go/kith/internal/base/userns"
 )
 
 // ErrOtherUser is wrapped by errors about files, directories and symbolic links that belong to another user.
@@ -24,11 +26,11 @@ const maxLinks = 40
 // the way must belong to root or to the user that runs this process; otherwise the error wraps
 // ErrOtherUser and names the remedy. Other errors come from package os.
 func Check(path string) (fs.FileInfo, error) {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() && trusted(info) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() && isTrusted(path, info) {
 		return info, nil // a pipe or a device: links in /proc lead to them, but name no file
 	}
 	target, info, err := resolve(path)
-	if err == nil && !trusted(info) {
+	if err == nil && !isTrusted(target, info) {
 		return nil, otherUser(target, info)
 	}
 	return info, err
@@ -55,7 +57,7 @@ func resolve(path string) (target string, info fs.FileInfo, err error) {
 		if err != nil || info.Mode()&fs.ModeSymlink == 0 {
 			return target, info, err
 		}
-		if !trusted(info) {
+		if !isTrusted(link, info) {
 			return "", nil, otherUser(link, info)
 		}
 		to, err := os.Readlink(link)
@@ -70,7 +72,22 @@ func resolve(path string) (target string, info fs.FileInfo, err error) {
 	return "", nil, fmt.Errorf("%s goes through more than %d symbolic links", path, maxLinks)
 }
 
+// isTrusted reports whether a file belongs to root or to the user that runs this process, also in a
+// user namespace that shows strangers with this user's ID.
+func isTrusted(path string, info fs.FileInfo) bool {
+	return trusted(info) && (!hasAmbiguousOwner(info) || isOwn(path, info))
+}
+
+func hasAmbiguousOwner(info fs.FileInfo) bool {
+	uid, _ := Owner(info)
+	return uid >= 0 && userns.IsAmbiguous(uint32(uid))
+}
+
 func otherUser(path string, info fs.FileInfo) error {
+	if hasAmbiguousOwner(info) {
+		return fmt.Errorf("%s: %w, or to root: the user namespace of this process does not map its owner, and so cannot tell them apart: "+
+			"outside the namespace, give the file or a copy to the user that runs this process, or map root into the namespace", path, ErrOtherUser)
+	}
 	return fmt.Errorf("%s: %w (%s), who may have put it there: if a node of that user needs it, run this as that user; "+
 		"otherwise give it to root or to the user that runs this process, with chown", path, ErrOtherUser, describeOwner(info))
 }

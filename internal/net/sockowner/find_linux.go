@@ -127,19 +127,51 @@ func findInFile(path string, id socketID) (socket, error) {
 	return findInTable(f, id)
 }
 
+// The columns of /proc/net/tcp and tcp6.
+const localColumn, remoteColumn, stateColumn, userColumn, inodeColumn = 1, 2, 3, 7, 9
+
+// findSenders returns the sockets at an address whose requests a server may still be handling.
+func findSenders(addr netip.AddrPort) (all []socket, err error) {
+	const timeWait, listen = "06", "0A"
+
+	for _, path := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
+		table, err := os.ReadFile(path)
+		if err != nil && !(errors.Is(err, fs.ErrNotExist) && strings.HasSuffix(path, "6")) { // IPv6 may be off
+			return nil, err
+		}
+
+		for line := range strings.Lines(string(table)) {
+			row := strings.Fields(line)
+			if len(row) <= inodeColumn || !addr.IsValid() || tableAddr(row[localColumn]) != addr ||
+				row[stateColumn] == timeWait || row[stateColumn] == listen {
+				continue
+			}
+
+			s, err := socketInRow(row)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, s)
+		}
+	}
+	return all, nil
+}
+
+func socketInRow(row []string) (s socket, err error) {
+	_, err = fmt.Sscan(row[userColumn]+" "+row[inodeColumn], &s.user, &s.inode)
+	return s, err
+}
+
 // findInTable searches the text of /proc/net/tcp or tcp6.
 func findInTable(table io.Reader, id socketID) (socket, error) {
-	const local, remote, state, user, inode = 1, 2, 3, 7, 9 // columns
-
 	lines := bufio.NewScanner(table)
 	for lines.Scan() {
 		row := strings.Fields(lines.Text())
-		if len(row) <= inode || !id.matches(tableAddr(row[local]), tableAddr(row[remote]), row[state] == "0A") {
+		if len(row) <= inodeColumn || !id.matches(tableAddr(row[localColumn]), tableAddr(row[remoteColumn]), row[stateColumn] == "0A") {
 			continue
 		}
 
-		var s socket
-		if _, err := fmt.Sscan(row[user]+" "+row[inode], &s.user, &s.inode); err != nil || s.inode != 0 {
+		if s, err := socketInRow(row); err != nil || s.inode != 0 {
 			return s, err
 		}
 	}

@@ -3,7 +3,8 @@
 // same machine.
 //
 // This process's effective user and root are trusted. The kernel knows only the sockets of this
-// network namespace, and numbers users as this user namespace does.
+// network namespace, and numbers users as this user namespace does. An ID that stands for all users
+// outside the namespace is never trusted.
 //
 // Addresses have the form "ip:port". The functions do not wait for the network, and are safe for
 // concurrent use.
@@ -14,6 +15,8 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+
+	"github.com/kith-go/kith/internal/base/userns"
 )
 
 // Rule explains a refusal, and names the remedies. It fits into an ERROR command of ZMTP.
@@ -39,6 +42,23 @@ func CheckCaller(local, remote string) error {
 		return errors.New("the other end is on another machine")
 	}
 	return err
+}
+
+// CheckSender is [CheckCaller] for a connection of which only the remote address is known. It
+// returns nil if no socket has that address, or if the system cannot tell. It is slow, because it
+// reads the list of all sockets.
+func CheckSender(remote string) error {
+	all, err := findSenders(parse(remote))
+	if err != nil {
+		return fmt.Errorf("%w: %v", ErrUnknown, err)
+	}
+
+	for _, s := range all {
+		if err := s.check(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // CheckServer returns nil if the listener that this process has dialed is trusted, or is not on
@@ -83,12 +103,21 @@ type socket struct {
 }
 
 func check(id socketID) error {
-	switch s, err := find(id); {
-	case err != nil:
+	s, err := find(id)
+	if err != nil {
 		return fmt.Errorf("%w: %v", ErrUnknown, err)
+	}
+	return s.check()
+}
+
+// check returns nil if the socket's user is trusted.
+func (s socket) check() error {
+	switch own := uint32(os.Geteuid()); {
 	case s.inode == 0:
 		return ErrClosed
-	case s.user != 0 && s.user != uint32(os.Geteuid()):
+	case s.user == own && userns.IsAmbiguous(own):
+		return fmt.Errorf("%w: this process runs as user %d, and its user namespace shows all unmapped users with that ID", ErrUnknown, own)
+	case s.user != 0 && s.user != own:
 		return fmt.Errorf("the other end belongs to user %d", s.user)
 	}
 	return nil
