@@ -46,7 +46,7 @@ func ExampleNode_Publish() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
-	subscription, err := node.Subscribe("cache/")
+	subscription, err := node.Subscribe("cache/", transport.Prefix())
 	if err != nil {
 		log.Fatal(err)
 	}

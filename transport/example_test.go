@@ -66,7 +66,7 @@ func ExampleSubscription() {
 	node := startAlone(ctx)
 	defer node.Close()
 
-	sub, err := node.Subscribe("cache/")
+	sub, err := node.Subscribe("cache/", transport.Prefix())
 	if err != nil {
 		log.Fatal(err)
 	}

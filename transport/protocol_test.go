@@ -327,7 +327,7 @@ func FuzzReceive(f *testing.F) {
 		if err := errors.Join(h.Handle("echo", echo), h.HandleStream("stream", copyBack)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := h.Subscribe(""); err != nil {
+		if _, err := h.Subscribe("", Prefix()); err != nil {
 			t.Fatal(err)
 		}
 		for len(b) >= 3 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -29,13 +30,13 @@ func TestWhichTopicsMatch(t *testing.T) {
 		option SubscribeOption
 		want   []string
 	}{
-		{"", nil, topics},
+		{"", Prefix(), topics},
 		{"a", nil, []string{"a"}},
 		{"a.1", nil, []string{"a.1"}},
 		{"a-", nil, nil},
-		{"a.", nil, []string{"a.", "a.1", "a.17"}},
-		{"a/", nil, []string{"a/1"}},
-		{"a:", nil, []string{"a:1"}},
+		{"a.", Prefix(), []string{"a.", "a.1", "a.17"}},
+		{"a/", Prefix(), []string{"a/1"}},
+		{"a:", Prefix(), []string{"a:1"}},
 		{"a.", Exact(), []string{"a."}},
 		{"a.1", Prefix(), []string{"a.1", "a.17"}},
 	} {
@@ -49,6 +50,18 @@ func TestWhichTopicsMatch(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A user's name, which may be empty or end in a dot, must not widen a subscription.
+func TestAmbiguousTopicIsRefused(t *testing.T) {
+	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
+		for _, topic := range []string{"", "inbox/", "inbox/j.", "inbox:"} {
+			_, err := h.Subscribe(topic, Buffer(1))
+			if !errors.Is(err, ErrSubject) || !strings.Contains(err.Error(), "transport.Prefix()") || !strings.Contains(err.Error(), "transport.Exact()") {
+				t.Errorf("%q: got %v", topic, err)
+			}
+		}
+	})
 }
 
 // The peer confirms the subscription after one second, and then publishes.

@@ -46,19 +46,17 @@ func (a *app) subscribeCommand() *cobra.Command {
 		Use:     "subscribe TOPIC",
 		GroupID: groupMessages,
 		Short:   "print published messages",
-		Long: `Prints the messages that any node publishes under TOPIC. If that is "", or ends in "/",
-"." or ":", it stands for all topics that begin with it. So "user." matches user.17, and
-user.1 does not.
+		Long: `Prints the messages that any node publishes under TOPIC or, with --prefix, under all
+topics that begin with a text. A TOPIC that ends in "/", "." or ":" needs --exact.
 
 Each line has the peer, the topic and the beginning of the body. It continues
 until it is interrupted, which is exit code 0, until --count messages were received, or
 until the agent ends (code 4). If messages were lost, because a reader or a connection
 was too slow, a line at that place says how many. When all connected peers know of the
 subscription, it prints a line on standard error; it may miss messages before that.`,
-		Example: `  kith subscribe deploy/
-  kith subscribe user.1
-  kith subscribe --prefix user-
-  kith subscribe "" --json | jq .body
+		Example: `  kith subscribe user.1
+  kith subscribe --prefix deploy/
+  kith subscribe --prefix "" --json | jq .body
   kith subscribe config/new --count 1 --raw > config.yaml`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -73,6 +71,9 @@ subscription, it prints a line on standard error; it may miss messages before th
 			subscribe = c.SubscribeExact
 		case f.Changed("prefix"), f.Changed("exact"): // --exact=false, as in the HTTP API
 			subscribe = c.SubscribePrefix
+		case transport.IsPrefix(args[0]):
+			return usageError(fmt.Errorf("the topic %q is empty or ends in a separator: "+
+				"use --prefix for all topics that begin with it, or --exact for this topic alone", args[0]))
 		}
 
 		received := uint32(0)

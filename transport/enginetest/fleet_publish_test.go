@@ -91,7 +91,7 @@ func TestFleetPublications(t *testing.T) {
 func TestSlowSubscriberInFleet(t *testing.T) {
 	withFleet(t, 6, func(f *fleet) {
 		publisher := f.nodes[3]
-		slow, fast := f.subscribe(f.nodes[4], ""), f.subscribe(f.nodes[5], "")
+		slow, fast := f.subscribe(f.nodes[4], "", transport.Prefix()), f.subscribe(f.nodes[5], "", transport.Prefix())
 		f.nodes[4].host.Pause()
 
 		const count = 200
@@ -123,7 +123,7 @@ func TestSlowSubscriberInFleet(t *testing.T) {
 
 func TestPublisherFasterThanItsHub(t *testing.T) {
 	withFleet(t, 5, func(f *fleet) {
-		sub, publisher := f.subscribe(f.nodes[4], ""), f.nodes[3]
+		sub, publisher := f.subscribe(f.nodes[4], "", transport.Prefix()), f.nodes[3]
 		body := make([]byte, 64<<10)
 		const count = 400
 		accepted := 0
@@ -160,7 +160,7 @@ func TestFleetPublicationsWithFaults(t *testing.T) {
 }
 
 func publishWithFaults(f *fleet, random *rand.Rand) {
-	publisher, sub := f.nodes[5], f.subscribe(f.nodes[6], "")
+	publisher, sub := f.nodes[5], f.subscribe(f.nodes[6], "", transport.Prefix())
 	sent := 0
 	publishFor := func(d time.Duration) {
 		for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
@@ -212,7 +212,7 @@ func publishWithFaults(f *fleet, random *rand.Rand) {
 // A subscriber that was cut off from a hub learns of the gap when it is back, not only before.
 func TestGapAfterReconnection(t *testing.T) {
 	withFleet(t, 5, func(f *fleet) {
-		sub := f.subscribe(f.nodes[4], "")
+		sub := f.subscribe(f.nodes[4], "", transport.Prefix())
 		f.net.Isolate(fleetAddr(4))
 		time.Sleep(5 * time.Second)
 		drain(sub)
@@ -232,7 +232,7 @@ func TestFormerHubIsClosedQuietly(t *testing.T) {
 	withFleet(t, 6, func(f *fleet) {
 		f.routes[3].OnDemand = false
 		f.announce()
-		sub := f.subscribe(f.nodes[5], "")
+		sub := f.subscribe(f.nodes[5], "", transport.Prefix())
 		f.must(f.nodes[3].Handle("sum", echo))
 
 		f.routes[3].OnDemand = true

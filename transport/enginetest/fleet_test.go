@@ -441,7 +441,7 @@ func TestFirstCallsOfNewNode(t *testing.T) {
 		"Call":     func(f *fleet, n *fleetNode) { f.call(n, "sum") },
 		"FailFast": func(f *fleet, n *fleetNode) { f.call(n, "sum", transport.FailFast()) },
 		"Publish": func(f *fleet, n *fleetNode) {
-			sub := f.subscribe(f.nodes[4], "")
+			sub := f.subscribe(f.nodes[4], "", transport.Prefix())
 			f.publish(n, "first")
 			f.expect(sub, n, "first")
 		},

@@ -43,9 +43,9 @@ func (c *cluster) expect(s *transport.Subscription, peer, topic, body string) {
 var publications = []test{
 	{"Prefix", func(c *cluster) {
 		n := c.start("alpha", "bravo", "carol")
-		jobs := c.subscribe(n[1], "jobs/")
-		failed := c.subscribe(n[1], "jobs/failed/")
-		all := c.subscribe(n[2], "")
+		jobs := c.subscribe(n[1], "jobs/", transport.Prefix())
+		failed := c.subscribe(n[1], "jobs/failed/", transport.Prefix())
+		all := c.subscribe(n[2], "", transport.Prefix())
 		c.publish(n[0], "jobs/new/1", "a", 2)
 		c.publish(n[0], "news", "b", 1)
 		c.publish(n[0], "jobs/failed/1", "c", 2)
@@ -133,7 +133,7 @@ var publications = []test{
 		n := c.start("alpha", "bravo")
 		var last *transport.Subscription
 		for i := range 5000 {
-			s, err := n[1].Subscribe(fmt.Sprintf("subject/%d/", i))
+			s, err := n[1].Subscribe(fmt.Sprintf("subject/%d/", i), transport.Prefix())
 			if err != nil {
 				c.Fatal(err)
 			}

@@ -23,7 +23,7 @@ func TestPublicationRightAfterSubscribe(t *testing.T) {
 
 			check := func(subscriber, publisher string) {
 				t.Helper()
-				sub := sim.NoError(c.Node(subscriber).Subscribe("cache/"))
+				sub := sim.NoError(c.Node(subscriber).Subscribe("cache/", transport.Prefix()))
 				defer sub.Close()
 				sim.NoError(c.Node(publisher).Publish(t.Context(), "cache/users", nil))
 
@@ -44,7 +44,7 @@ func TestPublicationRightAfterSubscribe(t *testing.T) {
 			}
 
 			time.Sleep(time.Minute)
-			sub := sim.NoError(c.Node(last).Subscribe("cache/"))
+			sub := sim.NoError(c.Node(last).Subscribe("cache/", transport.Prefix()))
 			if _, err := sub.Next(sim.WithTimeout(t, 10*time.Second)); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("%d nodes have been quiet, and a new subscription gets %v", size, err)
 			}

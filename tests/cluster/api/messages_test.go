@@ -97,7 +97,7 @@ func testMessages(t *testing.T, c *kithtest.Cluster) {
 	}
 	var subs []*transport.Subscription
 	for _, n := range c.Nodes() {
-		s, err := n.Subscribe("news.")
+		s, err := n.Subscribe("news.", transport.Prefix())
 		if err == nil {
 			err = s.Ready(ctx)
 		}
@@ -265,7 +265,7 @@ func TestCloseEndsMessageCalls(t *testing.T) {
 		if err := bravo.Handle("hang", hang); err != nil {
 			t.Fatal(err)
 		}
-		sub, err := alpha.Subscribe("")
+		sub, err := alpha.Subscribe("", transport.Prefix())
 		if err != nil {
 			t.Fatal(err)
 		}
