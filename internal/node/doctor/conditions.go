@@ -3,11 +3,12 @@ package doctor
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/api/probe"
 )
 
 // minPatience is how long a probe must have waited to show that a check hangs.
@@ -43,7 +44,7 @@ func (s *Conditions) Add(name string, check func() error) (remove func()) {
 }
 
 // Unmet runs all checks at the same time, and returns an error for each one that fails, panics, or
-// has not returned when ctx ends. Each error starts with the name of its condition.
+// has not returned when ctx ends. Each error is a *probe.CheckError.
 func (s *Conditions) Unmet(ctx context.Context) []error { return checkAll(ctx, s.list()) }
 
 // failures describes the conditions that have failed their last check. It does not block.
@@ -94,7 +95,7 @@ func (c *condition) run(ctx context.Context) error {
 		return nil
 	}
 
-	err = fmt.Errorf("%s: %w", c.name, err)
+	err = &probe.CheckError{Name: c.name, Err: err}
 	if !errors.Is(err, errNoAnswer) || time.Since(began) >= minPatience {
 		c.failure.Store(new(err.Error()))
 	}

@@ -2,13 +2,14 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/kith-go/kith/internal/api/probe"
 )
 
 // errNoAnswer is the result of a check that has not returned in time.
-var errNoAnswer = errors.New("its check has not returned")
+const errNoAnswer = probe.Text("its check has not returned")
 
 // Guard protects its caller from a check that may hang or panic, such as user code or a system call on
 // a disk that does not answer. The zero value is ready. It is safe for concurrent use.
