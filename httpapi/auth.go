@@ -3,6 +3,7 @@ package httpapi
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
@@ -11,15 +12,16 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/kith-go/kith/internal/net/sockowner"
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/access"
 )
 
 // authorizer decides which requests are answered.
 type authorizer struct {
 	// local: only programs of this machine are served.
 	local bool
-	// sameUser: without tokens, only this process's user and root are served.
-	sameUser bool
+	// open: without tokens, every user is served, and not only this process's user and root.
+	open bool
 	// tokens: if the list is not empty, every request needs one of these tokens.
 	tokens *atomic.Pointer[[]accessToken]
 	// pages: web pages of other servers have the same origin as the API.
@@ -32,11 +34,11 @@ type accessToken struct {
 	readOnly bool
 }
 
-func newAuthorizer(o Options, sameUser bool) authorizer {
+func newAuthorizer(o Options, node kith.Status) authorizer {
 	a := authorizer{
-		local:    o.Local || o.Token == "" && o.ReadToken == "",
-		sameUser: sameUser,
-		tokens:   new(atomic.Pointer[[]accessToken]),
+		local:  o.Local || o.Token == "" && o.ReadToken == "",
+		open:   o.Open || access.IsOpen(node),
+		tokens: new(atomic.Pointer[[]accessToken]),
 	}
 	a.set(o.Token, o.ReadToken)
 	return a
@@ -66,28 +68,47 @@ func (a authorizer) check(r *http.Request, noPages bool) error {
 	if err := a.checkPlace(r, noPages); err != nil {
 		return err
 	}
-	if a.sameUser && len(a.current()) == 0 {
-		return checkUser(r)
-	}
-	return a.checkToken(r)
+	return a.checkCaller(r)
 }
 
-// checkUser returns an error if r came over TCP from a user other than this process's user or root.
-func checkUser(r *http.Request) error {
-	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+// checkCaller returns nil if r has a token that permits it, or needs none.
+func (a authorizer) checkCaller(r *http.Request) error {
+	rule := access.Rule{Secret: len(a.current()) > 0, Open: a.open}
 	c, _ := r.Context().Value(connKey{}).(*conn) // nil in a server of the program
-	if !ok || local.Network() != "tcp" || c != nil && c.sameUser.Load() {
+	if c != nil && c.sameUser.Load() && !rule.Secret {
 		return nil
 	}
 
-	if err := sockowner.CheckCaller(local.String(), r.RemoteAddr); err != nil {
-		return refuse(http.StatusForbidden, "%v, and a node without a cluster key serves only its own user and root: "+
-			"use a token (--http-token-file), or let every user in with --http-open (httpapi.Config.Open) or Config.Insecure", err)
+	token, hasToken := a.tokenOf(r)
+	caller := access.Caller{HasSecret: hasToken}
+	caller.Local, _ = r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	if caller.Local != nil || r.RequestURI != "" { // otherwise no server has received r
+		caller.Remote = r.RemoteAddr
 	}
-	if c != nil {
+
+	switch err := rule.Admit(caller); {
+	case errors.Is(err, access.ErrNoSecret) && r.Header.Get("Authorization") == "":
+		return refuse(http.StatusUnauthorized, "a token is required: send Authorization: Bearer TOKEN (kith: --token-file or $KITH_TOKEN_FILE). "+
+			"For the user that runs the agent there are http.token, and the unix socket http.sock, in its state directory; kith agent --http-open requires none")
+	case errors.Is(err, access.ErrNoSecret):
+		return refuse(http.StatusUnauthorized, "the token is wrong: use the one in the agent's --http-token-file, or the present content of http.token in its state directory")
+	case err != nil:
+		return refuse(http.StatusForbidden, "%v, and without a token this API serves only the node's own user and root: "+
+			"use a token (--http-token-file), or let every user in with --http-open (httpapi.Options.Open)", err)
+	case token.readOnly && isChange(r):
+		return refuse(http.StatusForbidden, "this token is read-only")
+	}
+
+	if c != nil && !hasToken {
 		c.sameUser.Store(true)
 	}
 	return nil
+}
+
+// isAuthenticated reports whether r has a valid token, or comes through a socket of [ListenSocket].
+func (a authorizer) isAuthenticated(r *http.Request) bool {
+	_, hasToken := a.tokenOf(r)
+	return isOwner(r) || hasToken && a.checkPlace(r, a.pages) == nil
 }
 
 // isOwner reports whether r comes through a socket of [ListenSocket], which only the user that runs
@@ -138,26 +159,6 @@ func isLocalClient(r *http.Request) bool {
 	}
 	addr, err := netip.ParseAddrPort(r.RemoteAddr)
 	return err == nil && addr.Addr().Unmap().IsLoopback()
-}
-
-// checkToken returns nil if no token is required, or if r has a token that permits the request.
-func (a authorizer) checkToken(r *http.Request) error {
-	if len(a.current()) == 0 {
-		return nil
-	}
-	if r.Header.Get("Authorization") == "" {
-		return refuse(http.StatusUnauthorized, "a token is required: send Authorization: Bearer TOKEN (kith: --token-file or $KITH_TOKEN_FILE). "+
-			"For the user that runs the agent there are http.token, and the unix socket http.sock, in its state directory; kith agent --http-open requires none")
-	}
-
-	token, ok := a.tokenOf(r)
-	if !ok {
-		return refuse(http.StatusUnauthorized, "the token is wrong: use the one in the agent's --http-token-file, or the present content of http.token in its state directory")
-	}
-	if token.readOnly && isChange(r) {
-		return refuse(http.StatusForbidden, "this token is read-only")
-	}
-	return nil
 }
 
 // onlyReads reports whether the client of r has no right to make changes, because its token is

@@ -79,7 +79,7 @@ type conn struct {
 	id        string
 	client    netip.Addr  // zero for a unix socket
 	owner     bool        // the client uses a socket of ListenSocket
-	sameUser  atomic.Bool // the connection has passed checkUser
+	sameUser  atomic.Bool // its user was admitted without a token
 	keeps     atomic.Bool
 	idle      atomic.Bool
 	shared    atomic.Bool            // the connection uses HTTP/2

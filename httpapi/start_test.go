@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -317,49 +316,14 @@ func TestTokenFileChanges(t *testing.T) {
 	}
 }
 
-func TestHandlerWithoutTokenWarns(t *testing.T) {
-	const warning = "its HTTP API requires no token"
-	if p := newProgram(t, kith.Config{}); httpapi.New(p.Node, httpapi.Options{}) == nil || p.logged(warning) > 0 || p.warns(t, warning) {
-		t.Error("a warning about a node without a key")
-	}
-
+func TestOpenInOptions(t *testing.T) {
 	p := newProgram(t, kith.Config{Key: kith.NewKey()})
-	p.start(t, httpapi.Config{})
-	httpapi.Health(p.Node)
-	httpapi.New(p.Node, httpapi.Options{Token: "secret"})
-	if p.logged(warning) > 0 || p.warns(t, warning) {
-		t.Error("a warning about safe calls")
+	s := p.start(t, httpapi.Config{Options: httpapi.Options{Open: true}})
+	if err := write(t, s.URL()); err != nil || s.TokenFile() != "" || p.logged("every user of this machine") != 1 {
+		t.Errorf("the token is in %q, and a write gives %v", s.TokenFile(), err)
 	}
 
-	handler := httpapi.New(p.Node, httpapi.Options{})
-	if p.logged(warning) != 1 || !p.warns(t, warning) || !p.Status().Healthy() {
-		t.Errorf("after New: %d in the log, warnings %q", p.logged(warning), p.Checkup(t.Context()).Warnings)
-	}
-
-	tcp, err := httpapi.Listen(t.Context(), "127.0.0.1:0", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	socket, err := httpapi.ListenSocket(t.Context(), filepath.Join(shortDir(t), "s"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for address, ln := range map[string]net.Listener{tcp.Addr().String(): tcp, "unix:" + socket.Addr().String(): socket} {
-		ctx, stop := context.WithCancel(t.Context())
-		served := make(chan error, 1)
-		go func() { served <- httpapi.Serve(ctx, ln, handler) }()
-
-		if err := write(t, address); err != nil {
-			t.Errorf("%s: %v", address, err)
-		}
-		if got := p.warns(t, warning); got != (ln == tcp) {
-			t.Errorf("%s: warns: %v", address, got)
-		}
-
-		stop()
-		if err := <-served; err != nil || p.warns(t, warning) {
-			t.Errorf("%s: after Serve: %v, warns: %v", address, err, p.warns(t, warning))
-		}
+	if err := (httpapi.Config{Options: httpapi.Options{Open: true, Token: "secret"}}).Validate(); err == nil {
+		t.Error("Open is valid beside a token")
 	}
 }

@@ -16,12 +16,14 @@ import (
 // socketOptions are the flags of kith agent for functions at unix sockets.
 type socketOptions struct {
 	dir, http string
+	open      bool
 	timeLimit time.Duration
 }
 
 func (o *socketOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.dir, "socket-dir", "", "offer functions at unix sockets in this `directory`, and the tasks of providers there to the cluster")
-	f.StringVar(&o.http, "socket-http", "", "with --socket-dir, accept requests to functions over HTTP at `host:port`, without authentication")
+	f.StringVar(&o.http, "socket-http", "", "with --socket-dir, accept requests to functions over HTTP at `host:port`")
+	f.BoolVar(&o.open, "socket-open", false, "let other users and machines call all functions through --socket-dir and --socket-http, without authentication")
 	timeFlag(f, &o.timeLimit, "socket-timeout", "`time` that functions may take that are called through --socket-dir (default "+unixsocket.DefaultTimeLimit.String()+")")
 }
 
@@ -52,11 +54,11 @@ func (o *socketOptions) run(ctx context.Context, node *kith.Node, log *slog.Logg
 		if ln, err = new(net.ListenConfig).Listen(ctx, "tcp", o.http); err != nil {
 			return fmt.Errorf("--socket-http: %w", err)
 		}
-		if addr, ok := ln.Addr().(*net.TCPAddr); ok && !addr.IP.IsLoopback() {
+		if addr, ok := ln.Addr().(*net.TCPAddr); ok && o.open && !addr.IP.IsLoopback() {
 			log.Warn("other machines can call all functions without authentication", "address", ln.Addr().String())
 		}
 	}
-	if err := unixsocket.Serve(ctx, node, unixsocket.Options{Dir: o.dir, HTTP: ln, TimeLimit: o.timeLimit, Logger: log}); err != nil {
+	if err := unixsocket.Serve(ctx, node, unixsocket.Options{Dir: o.dir, HTTP: ln, Open: o.open, TimeLimit: o.timeLimit, Logger: log}); err != nil {
 		return fmt.Errorf("--socket-dir: %w", err)
 	}
 	return nil

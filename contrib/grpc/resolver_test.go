@@ -105,7 +105,7 @@ func load(t *testing.T, pause time.Duration, calls ...func() error) (stop func()
 
 // agent serves the API of a node until the test ends, and returns the registry of a client.
 func agent(t *testing.T, node *kith.Node) *service.Registry {
-	api := httptest.NewServer(httpapi.New(node, httpapi.Options{}))
+	api := httptest.NewServer(httpapi.New(node, httpapi.Options{Open: true}))
 	t.Cleanup(api.Close)
 
 	c, err := client.New(api.URL, "")

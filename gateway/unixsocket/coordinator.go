@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/serving"
+	"github.com/kith-go/kith/internal/net/access"
 	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/transport"
 )
@@ -96,6 +97,17 @@ func (g *gateway) callCluster(r acomm.Request) (run func()) {
 	}
 }
 
+const openRemedy = "let everyone in with --socket-open (unixsocket.Options.Open)"
+
+// isExposed reports whether other machines can reach ln, which may be nil.
+func isExposed(ln net.Listener) bool {
+	if ln == nil {
+		return false
+	}
+	addr, ok := ln.Addr().(*net.TCPAddr)
+	return ok && !addr.IP.IsLoopback()
+}
+
 // serveHTTP serves requests and streams on g.HTTP, if there is one. The returned function stops
 // serving.
 func (g *gateway) serveHTTP() (stop func(context.Context)) {
@@ -106,7 +118,10 @@ func (g *gateway) serveHTTP() (stop func(context.Context)) {
 	server := &http.Server{
 		ReadHeaderTimeout: acomm.Timeout,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == g.streams.Path {
+			local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+			if err := g.rule.Admit(access.Caller{Local: local, Remote: r.RemoteAddr}); err != nil {
+				http.Error(w, err.Error()+", and this port serves only the node's own user and root; "+openRemedy, http.StatusForbidden)
+			} else if r.URL.Path == g.streams.Path {
 				streams(w, r)
 			} else {
 				g.acceptHTTP(w, r)

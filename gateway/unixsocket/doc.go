@@ -50,7 +50,9 @@
 //
 // # Security
 //
-// Everyone who may write to the sockets may call every function. Their permissions follow the umask; by default only
-// the same user and root may. Directories that belong to another user are not used. The HTTP entry refuses web pages, but
-// has no authentication, and sends responses to any URL that a client names: let only trusted clients reach it.
+// Only the node's user and root may call functions, at the sockets and over HTTP. The protocol has no token, so other
+// callers need [Options].Open (--socket-open), or an insecure node. The permissions of the sockets then follow the umask,
+// and the HTTP entry serves everyone but web pages. It sends responses to any URL that a client names, so let only
+// trusted clients reach it. Only Linux tells which user calls over HTTP: elsewhere, a node with a cluster key needs Open
+// for that. Directories that belong to another user are not used.
 package unixsocket

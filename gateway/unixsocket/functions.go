@@ -34,7 +34,7 @@ func (g *gateway) updateSockets() {
 		if g.sockets[path] != nil {
 			continue
 		}
-		server, err := acomm.Serve(path, g.acceptFor(s.Subject))
+		server, err := g.audience.Serve(path, g.acceptFor(s.Subject))
 		if err != nil {
 			g.logOnce(path, err)
 			continue

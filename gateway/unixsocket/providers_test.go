@@ -200,7 +200,7 @@ func TestProviderRefuses(t *testing.T) {
 	a, b := startMachine(t, alpha), startMachine(t, bravo)
 	b.offer(t, "T/50-works.sock", `1`, "")
 	wait.Until(t, "alpha knows bravo's task", func() bool { _, err := alpha.Call(t.Context(), "T", nil); return err == nil })
-	refusing, err := acomm.Serve(filepath.Join(a.dir, "T", "10-refuses.sock"), func([]byte) (acomm.Response, func()) {
+	refusing, err := acomm.ByUmask.Serve(filepath.Join(a.dir, "T", "10-refuses.sock"), func([]byte) (acomm.Response, func()) {
 		return acomm.Response{Error: "busy"}, nil
 	})
 	if err != nil {
@@ -249,7 +249,7 @@ func TestOrderOfProviders(t *testing.T) {
 	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	m := startMachine(t, node)
-	refusing, err := acomm.Serve(filepath.Join(m.dir, "T", "10-refuses.sock"), func([]byte) (acomm.Response, func()) {
+	refusing, err := acomm.ByUmask.Serve(filepath.Join(m.dir, "T", "10-refuses.sock"), func([]byte) (acomm.Response, func()) {
 		return acomm.Response{Error: "busy"}, nil
 	})
 	if err != nil {

@@ -115,7 +115,7 @@ func (m machine) refusal(t *testing.T, task string) (err error) {
 // offer starts a provider with one task, which answers with the result, or with the error if that is not empty.
 func (m machine) offer(t *testing.T, socket, result, failure string) *acomm.Server {
 	t.Helper()
-	server, err := acomm.Serve(filepath.Join(m.dir, socket), func(payload []byte) (acomm.Response, func()) {
+	server, err := acomm.ByUmask.Serve(filepath.Join(m.dir, socket), func(payload []byte) (acomm.Response, func()) {
 		r, err := acomm.DecodeRequest(payload)
 		if err != nil {
 			return acomm.Response{ID: r.ID, Error: err.Error()}, nil

@@ -136,7 +136,7 @@ func echo(payload []byte) (Response, func()) {
 func start(t *testing.T) (*Server, *Tracker) {
 	t.Helper()
 	dir := socketDir(t)
-	server, err := Serve(filepath.Join(dir, "echo.sock"), echo)
+	server, err := ByUmask.Serve(filepath.Join(dir, "echo.sock"), echo)
 	if err != nil {
 		t.Fatal(err)
 	}

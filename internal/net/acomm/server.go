@@ -39,9 +39,22 @@ func Stale(path string) bool {
 	return err == nil && info.Mode().Type() == fs.ModeSocket && sockerr.Refused(Check(path))
 }
 
+// Audience says who may connect to a socket.
+type Audience int
+
+const (
+	// ByUmask means those to whom the umask leaves the right to write.
+	ByUmask Audience = iota
+	// OwnUser means this process's user and root.
+	OwnUser
+)
+
+// Listen is [Audience.Listen] for ByUmask.
+func Listen(path string) (*net.UnixListener, error) { return ByUmask.Listen(path) }
+
 // Listen listens at a unix socket. It creates the directory if necessary, and replaces a stale socket. Closing the
 // listener removes the socket.
-func Listen(path string) (*net.UnixListener, error) {
+func (a Audience) Listen(path string) (*net.UnixListener, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
 	lock, err := safefile.LockDir(ctx, filepath.Dir(path)) // so that two processes do not replace the same socket
@@ -54,11 +67,26 @@ func Listen(path string) (*net.UnixListener, error) {
 			return nil, err
 		}
 	}
-	ln, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
+
+	var config net.ListenConfig
+	if a == OwnUser {
+		config.Control = restrictBeforeBind
+	}
+	ln, err := config.Listen(ctx, "unix", path)
 	if errors.Is(err, syscall.EINVAL) {
 		err = fmt.Errorf("%w (the path has %d bytes; most systems allow about 100)", err, len(path))
 	}
-	return ln, err
+	if err != nil {
+		return nil, err
+	}
+
+	if a == OwnUser {
+		if err := restrictAfterBind(path); err != nil {
+			ln.Close()
+			return nil, err
+		}
+	}
+	return ln.(*net.UnixListener), nil
 }
 
 // Accept decides about a message. The response acknowledges it. Then run is called, unless it is nil.
@@ -73,9 +101,9 @@ type Server struct {
 	running  sync.WaitGroup
 }
 
-// Serve listens at path, see [Listen], and calls accept for each message, concurrently.
-func Serve(path string, accept Accept) (*Server, error) {
-	ln, err := Listen(path)
+// Serve listens at path, see [Audience.Listen], and calls accept for each message, concurrently.
+func (a Audience) Serve(path string, accept Accept) (*Server, error) {
+	ln, err := a.Listen(path)
 	if err != nil {
 		return nil, err
 	}

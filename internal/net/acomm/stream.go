@@ -30,7 +30,7 @@ func (t *Tracker) Offer(dir string, src io.ReadCloser) (*url.URL, error) {
 		return nil, err
 	}
 	path := filepath.Join(dir, rand.Text()[:12]+".sock")
-	ln, err := Listen(path)
+	ln, err := t.Audience.Listen(path)
 	if err != nil {
 		src.Close()
 		t.open.Done()

@@ -18,6 +18,9 @@ const DefaultTimeout = time.Minute
 // Tracker receives responses at a unix socket and passes each to the request with its ID. It is safe for concurrent
 // use.
 type Tracker struct {
+	// Audience applies to the socket for responses, and to those of streams. Set it before Start.
+	Audience Audience
+
 	path string
 	log  *slog.Logger
 
@@ -53,7 +56,7 @@ func (t *Tracker) Start() error {
 	if started {
 		return nil
 	}
-	server, err := Serve(t.path, t.receive)
+	server, err := t.Audience.Serve(t.path, t.receive)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/net/access"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -117,6 +118,13 @@ func (e *Endpoint) Relay(ctx context.Context) {
 
 func (e *Endpoint) relayConn(ctx context.Context, outer net.Conn) {
 	defer outer.Close()
+
+	// The engine would take the caller for this process. With a key, it checks the caller itself.
+	if err := (access.Rule{Open: !e.SameUser()}).Admit(access.CallerOf(outer)); err != nil {
+		e.cfg.Log.Debug("refused a connection to the former message port", "error", err)
+		return
+	}
+
 	inner, err := e.cfg.Network.Dial(ctx, e.localMessagePort().String())
 	if err != nil {
 		return
