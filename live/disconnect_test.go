@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -161,22 +164,85 @@ func TestDisconnectBeforeTheCheckEndsNoStream(t *testing.T) {
 }
 
 // A reconnect takes about a second, so one for each Disconnect would delay the events without bound.
-func TestManyDisconnectsShareAReconnect(t *testing.T) {
+func TestManyDisconnectsShareAReload(t *testing.T) {
 	for timed, delay := range map[bool]time.Duration{true: 4 * time.Second, false: 14 * time.Second} {
 		ann := session{timed: timed}
 		runSite(t, ann.site(), func(s *site) {
-			b, want := s.open("bravo"), []string{reload}
+			b := s.open("bravo")
 			for i := range 60 {
 				s.must(s.hub("alpha").Disconnect(s.ctx, "news"))
 				s.publish("alpha", "news", fmt.Sprint(i))
-				want = append(want, fmt.Sprint(i))
 				time.Sleep(50 * time.Millisecond)
 			}
 
 			time.Sleep(delay)
-			s.expect(b, want...)
+			before, requests := b.received(), s.requests.Load()
+			s.publish("alpha", "news", "next")
+			s.expect(b, append(before, "next")...)
+			if !slices.Contains(before[1:], reload) || requests > 30 {
+				s.t.Errorf("%d requests have brought %q", requests, before)
+			}
 		})
 	}
+}
+
+// Ann loses her rights, and gets them back. No ID that her tab has or can make shows the time between.
+func TestReturningMemberReloads(t *testing.T) {
+	for name, tt := range map[string]struct {
+		away  time.Duration
+		again []string // the topics of the Disconnect at her return
+	}{
+		"after minutes":        {5 * time.Minute, []string{"ann"}},
+		"at once":              {0, []string{"ann"}},
+		"by another topic":     {0, []string{"news"}},
+		"without a Disconnect": {time.Minute, nil},
+	} {
+		for _, timed := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " ", timed), func(t *testing.T) {
+				ann := session{timed: timed}
+				runSite(t, ann.site(), func(s *site) {
+					asleep, awake := s.visited(), newTab()
+					var open sync.WaitGroup
+					open.Go(func() { s.visit(awake, "bravo", time.Minute) })
+					time.Sleep(time.Second)
+					ann.signOut(s)
+					open.Wait()
+
+					// The position of the Disconnect, with the scope from before.
+					edited, at := copyTab(asleep), strings.SplitN(awake.sourceID, "-", 3)
+					edited.sourceID = at[0] + "-" + at[1] + "-" + strings.SplitN(asleep.sourceID, "-", 3)[2]
+
+					time.Sleep(tt.away)
+					ann.ended.Store(false)
+					s.must(s.hub("alpha").Disconnect(s.ctx, tt.again...))
+
+					for _, b := range []*tab{copyTab(asleep), copyTab(awake), edited} {
+						s.visit(b, "bravo", time.Second)
+						s.expect(b, reload)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A Disconnect that a tab has passed does not count against its later reconnects.
+func TestPassedDisconnectCausesNoReload(t *testing.T) {
+	ann := session{timed: true}
+	runSite(t, ann.site(), func(s *site) {
+		b := s.open("bravo")
+		for _, text := range []string{"1", "2"} {
+			s.must(s.hub("alpha").Disconnect(s.ctx, "ann", "news"))
+			s.publish("alpha", "news", text)
+			time.Sleep(20 * time.Second)
+		}
+		s.expect(b, reload, "1", "2")
+
+		later := copyTab(b)
+		s.publish("alpha", "news", "3")
+		s.visit(later, "alpha", time.Second)
+		s.expect(later, "3")
+	})
 }
 
 func TestDisconnectWithFullQuota(t *testing.T) {

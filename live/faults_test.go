@@ -333,7 +333,8 @@ func (m *simulation) check(b *tab) error {
 	if era != len(m.orders)-1 || known != len(order) {
 		return fmt.Errorf("ends in era %d with %d of %d events", era, known, len(order))
 	}
-	if !m.shortHistory && reloads != len(m.orders) {
+	mayMissDisconnect := slices.Contains(b.topics, "a")
+	if !m.shortHistory && !mayMissDisconnect && reloads != len(m.orders) {
 		return fmt.Errorf("%d reloads, want one at first and one after the restore", reloads)
 	}
 	return nil

@@ -123,11 +123,13 @@ func (h *Hub) Commit(ctx context.Context, txn *kv.Transaction, events ...Event) 
 }
 
 // Disconnect ends the streams that have one of the topics, on all replicas, before any later event.
-// Their browsers reconnect, so your handler checks their access again. The browsers that it admits
-// miss nothing.
+// Their browsers reconnect, so your handler checks their access again. A browser that it admits at
+// once misses nothing. A browser that was away, or has missed a second Disconnect, gets "reload", so
+// a user whose rights return reads no event from the time without them.
 //
-// Call it after you have ended a session or changed a user's rights. It is a write: it blocks and
-// fails as [Hub.Publish] does, so do not let anonymous requests cause it. A retry is harmless.
+// Call it after you have ended a session or changed a user's rights, in either direction. It is a
+// write: it blocks and fails as [Hub.Publish] does, so do not let anonymous requests cause it. A retry
+// is harmless.
 //
 // It also works if the cluster's quota is full. All of the hub's streams may then end and reload.
 func (h *Hub) Disconnect(ctx context.Context, topics ...string) error {

@@ -73,8 +73,8 @@ type ring struct {
 	bytes      int   // the size of entries
 
 	// These maps index the entries by topic, so that entries of other topics cost a stream nothing.
-	numbers      map[string][]int64   // the numbers of each topic's entries, ascending
-	disconnected map[string]time.Time // the arrival of the topic's latest Disconnect
+	numbers      map[string][]int64  // the numbers of each topic's entries, ascending
+	disconnected map[string][]*entry // the Disconnects of each topic, oldest first
 
 	// unseenDisconnect is the latest time at which a Disconnect that is not in entries may have arrived.
 	unseenDisconnect time.Time
@@ -90,7 +90,7 @@ func newRing(cluster string, after kv.Revision, unseenDisconnect time.Time) *rin
 		head:             position{revision: after},
 		unseenDisconnect: unseenDisconnect,
 		numbers:          make(map[string][]int64),
-		disconnected:     make(map[string]time.Time),
+		disconnected:     make(map[string][]*entry),
 		subscriptions:    make(map[string]map[*subscription]struct{}),
 	}
 }
@@ -121,7 +121,7 @@ func (r *ring) index(e *entry, topic string) {
 	number := r.nextNumber()
 	r.numbers[topic] = append(r.numbers[topic], number) // twice if e has the topic twice
 	if e.kind == disconnectRecord {
-		r.disconnected[topic] = e.arrived
+		r.disconnected[topic] = append(r.disconnected[topic], e)
 	}
 
 	for s := range r.subscriptions[topic] {
@@ -146,7 +146,7 @@ func (r *ring) trim() {
 		r.tail = oldest.position
 		r.bytes -= oldest.size()
 		for _, topic := range oldest.topics {
-			r.forget(topic)
+			r.forget(oldest, topic)
 		}
 		if oldest.kind == disconnectRecord {
 			r.unseenDisconnect = oldest.arrived
@@ -154,14 +154,20 @@ func (r *ring) trim() {
 	}
 }
 
-// forget removes a topic's oldest entry from the index. The caller must hold the mutex.
-func (r *ring) forget(topic string) {
-	if rest := r.numbers[topic][1:]; len(rest) > 0 {
-		r.numbers[topic] = rest
-		return
+// forget removes e, a topic's oldest entry, from the index. The caller must hold the mutex.
+func (r *ring) forget(e *entry, topic string) {
+	dropFirst(r.numbers, topic)
+	if e.kind == disconnectRecord {
+		dropFirst(r.disconnected, topic)
 	}
-	delete(r.numbers, topic)
-	delete(r.disconnected, topic)
+}
+
+func dropFirst[T any](index map[string][]T, topic string) {
+	if rest := index[topic][1:]; len(rest) > 0 {
+		index[topic] = rest
+	} else {
+		delete(index, topic)
+	}
 }
 
 // nextNumber returns the number that the next entry gets. The caller must hold the mutex.
@@ -184,8 +190,33 @@ func (r *ring) disconnectedSince(since time.Time, topics []string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	recent := func(topic string) bool { return !r.disconnected[topic].Before(since) }
+	recent := func(topic string) bool {
+		all := r.disconnected[topic]
+		return len(all) > 0 && !all[len(all)-1].arrived.Before(since)
+	}
 	return !r.unseenDisconnect.Before(since) || slices.ContainsFunc(topics, recent)
+}
+
+// lastDisconnect returns the latest Disconnect of one of the topics after a revision, nil if the ring
+// has none. It also reports whether that is known to be the only one.
+func (r *ring) lastDisconnect(after kv.Revision, topics []string) (last *entry, only bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	only = r.tail.revision <= after
+	for _, topic := range topics {
+		all := r.disconnected[topic]
+		for _, e := range all[max(len(all)-2, 0):] {
+			if e.revision <= after {
+				continue
+			}
+			only = only && (last == nil || e == last)
+			if last == nil || e.compare(last.position) > 0 {
+				last = e
+			}
+		}
+	}
+	return last, only
 }
 
 // hasStreams reports whether any cursor is attached.
