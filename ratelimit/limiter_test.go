@@ -97,7 +97,7 @@ func TestDeployChangesLimit(t *testing.T) {
 		s.allows(old, "ann", 1)
 		s.allows(old, "ann", 0)
 
-		s.refuses(s.limiter("bravo", ratelimit.Limit{Calls: 1, Per: time.Hour}), "ann", time.Minute)
+		s.refuses(s.limiter("charlie", ratelimit.Limit{Calls: 1, Per: time.Hour}), "ann", time.Minute)
 		short := s.limiter("bravo", ratelimit.Limit{Calls: 3, Per: time.Second, Clients: 2})
 		s.allows(short, "ann", 0)
 		s.refuses(short, "ann", time.Minute)

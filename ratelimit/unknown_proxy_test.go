@@ -11,11 +11,13 @@ import (
 	"github.com/kith-go/kith/ratelimit"
 )
 
-// serveWith sends a request with one header, such as "Accept: */*".
+// serveWith sends a request with a header in each line, such as "Accept: */*".
 func serveWith(h http.Handler, remote, header string) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), &http.Request{RemoteAddr: remote, Header: http.Header{}}
-	name, value, _ := strings.Cut(header, ": ")
-	r.Header.Set(name, value)
+	for line := range strings.SplitSeq(header, "\n") {
+		name, value, _ := strings.Cut(line, ": ")
+		r.Header.Add(name, value)
+	}
 	h.ServeHTTP(w, r)
 	return w
 }
@@ -25,6 +27,7 @@ func TestUnknownProxy(t *testing.T) {
 		visitor   = "198.51.100.1"
 		forwarded = "X-Forwarded-For: " + visitor
 	)
+	nginx := byAddress("127.0.0.1/32")
 	anonymous := func(*http.Request) string { return "" }
 	combined := func(r *http.Request) string { return "login/" + byAddress()(r) + "/ann" }
 
@@ -32,23 +35,34 @@ func TestUnknownProxy(t *testing.T) {
 		for name, tc := range map[string]struct {
 			client         func(*http.Request) string
 			remote, header string
-			proxy          string // in the error; "" if the request counts
+			proxy          string // the networks in the error; "" if the request counts
 		}{
 			"no network":      {byAddress(), "10.0.2.7:80", forwarded, "10.0.2.7/32"},
-			"another network": {byAddress("10.0.1.0/24"), "10.0.2.7:80", forwarded, "10.0.2.7/32"},
-			"another header":  {byAddress("10.0.2.0/24"), "10.0.2.7:80", "X-Real-IP: " + visitor, "10.0.2.7/32"},
+			"another network": {byAddress("10.0.1.0/24"), "10.0.2.7:80", forwarded, "10.0.1.0/24 10.0.2.7/32"},
+			"another header":  {byAddress("10.0.2.0/24"), "10.0.2.7:80", "X-Real-IP: " + visitor, "10.0.2.0/24"},
 			"standard header": {byAddress(), "10.0.2.7:80", "Forwarded: for=" + visitor, "10.0.2.7/32"},
 			"names itself":    {byAddress(), "10.0.2.7:80", "Forwarded: for=" + visitor + ";by=10.0.2.7", "10.0.2.7/32"},
 			"invalid entry":   {byAddress(), "10.0.2.7:80", "X-Forwarded-For: unknown", "10.0.2.7/32"},
 			"two local tiers": {byAddress(), "127.0.0.1:80", forwarded + ", 127.0.0.1", "127.0.0.1/32"},
 			"mapped":          {byAddress(), "[::ffff:192.168.0.1]:80", forwarded, "192.168.0.1/32"},
-			"IPv6 loopback":   {byAddress("127.0.0.0/8"), "[::1]:80", forwarded, "::1/128"},
+			"IPv6 loopback":   {byAddress("127.0.0.0/8"), "[::1]:80", forwarded, "127.0.0.0/8 ::1/128"},
 			"IPv6 private":    {byAddress(), "[fd00::7]:80", "X-Forwarded-For: fd00::8", "fd00::7/128"},
 			"link-local":      {byAddress(), "169.254.1.1:80", forwarded, "169.254.1.1/32"},
 			"shared space":    {byAddress(), "100.64.0.7:80", forwarded, "100.64.0.7/32"},
 			"combined client": {combined, "10.0.2.7:80", forwarded, "10.0.2.7/32"},
-			"socket":          {byAddress("10.0.2.0/24"), "@", forwarded, "127.0.0.1/32"},
-			"trusted socket":  {byAddress("::1/128"), "@", "X-Real-IP: " + visitor, "127.0.0.1/32"},
+			"socket":          {byAddress("10.0.2.0/24"), "@", forwarded, "10.0.2.0/24 127.0.0.1/32"},
+			"trusted socket":  {byAddress("::1/128"), "@", "X-Real-IP: " + visitor, "::1/128 127.0.0.1/32"},
+
+			"before nginx":        {nginx, "127.0.0.1:80", forwarded + ", 10.0.1.7", "127.0.0.1/32 10.0.1.7/32"},
+			"before a socket":     {nginx, "@", forwarded + ", 10.0.1.7", "127.0.0.1/32 10.0.1.7/32"},
+			"in its own line":     {nginx, "127.0.0.1:80", forwarded + "\nX-Forwarded-For: 10.0.1.7", "127.0.0.1/32 10.0.1.7/32"},
+			"forged balancer":     {nginx, "127.0.0.1:80", "X-Forwarded-For: 10.0.1.7, " + visitor + ", 10.0.1.7", "127.0.0.1/32 10.0.1.7/32"},
+			"hidden visitor":      {nginx, "127.0.0.1:80", "X-Forwarded-For: unknown, 10.0.1.7", "127.0.0.1/32 10.0.1.7/32"},
+			"only X-Real-IP":      {nginx, "127.0.0.1:80", "X-Forwarded-For: 10.0.1.7\nX-Real-IP: " + visitor, "127.0.0.1/32 10.0.1.7/32"},
+			"private forger":      {nginx, "127.0.0.1:80", "X-Forwarded-For: 10.9.0.2, 10.9.0.1", "127.0.0.1/32 10.9.0.1/32"},
+			"both tiers listed":   {byAddress("127.0.0.1/32", "10.0.1.7/32"), "127.0.0.1:80", "X-Forwarded-For: 10.9.0.1, 10.0.1.7\nX-Real-IP: 10.0.1.7", ""},
+			"repeated visitor":    {nginx, "127.0.0.1:80", "X-Forwarded-For: 10.9.0.1, 10.9.0.1\nX-Real-IP: 10.9.0.1", ""},
+			"forger before nginx": {nginx, "127.0.0.1:80", "X-Forwarded-For: 10.0.1.7, 192.0.2.1", ""},
 
 			"right network":         {byAddress("10.0.2.0/24"), "10.0.2.7:80", forwarded, ""},
 			"right socket":          {byAddress("127.0.0.1/32"), "@", forwarded, ""},
@@ -83,7 +97,8 @@ func TestUnknownProxy(t *testing.T) {
 			if reply.Code != http.StatusInternalServerError || reply.Body.String() != ratelimit.ErrUnknownProxy.Error()+"\n" {
 				s.t.Errorf("%s: got %d %s", name, reply.Code, reply.Body)
 			}
-			if !strings.Contains(logged, `ratelimit.ByAddress(netip.MustParsePrefix(\"`+tc.proxy+`\"))`) {
+			networks := strings.ReplaceAll(tc.proxy, " ", `\"), netip.MustParsePrefix(\"`)
+			if !strings.Contains(logged, `ratelimit.ByAddress(netip.MustParsePrefix(\"`+networks+`\"))`) {
 				s.t.Errorf("%s: the log has %q, want the call for %s", name, logged, tc.proxy)
 			}
 		}
