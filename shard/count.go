@@ -17,11 +17,11 @@ import (
 // waits only if its own count matches the set's journals.
 const yieldPatience = 30 * time.Second
 
-// agreeOnCount waits until all workers ahead of slot use this worker's count. So two workers with
+// agree waits until all workers ahead of slot use this worker's count. So two workers with
 // different counts never both start. It fails if the first worker uses a different count and does
-// not yield. If a later worker uses a different count, agreeOnCount waits, because that worker fails
-// its own check and leaves.
-func (w *worker) agreeOnCount(slot *queue.Slot) error {
+// not yield. If a later worker uses a different count, agree waits, because that worker fails
+// its own check and leaves. The same applies to the prefix of Each.
+func (w *worker) agree(slot *queue.Slot) error {
 	defer w.replica.Listen(w.set.group, w.mailbox.signal)()
 
 	for patience := time.After(yieldPatience); ; {
@@ -38,7 +38,10 @@ func (w *worker) agreeOnCount(slot *queue.Slot) error {
 		if differs == 0 && (patience == nil || !w.set.displaces(ahead)) {
 			return w.set.checkWorkers(ahead[0])
 		}
-		if differs < 0 && found {
+		if err := w.set.checkKeys(ahead); err != nil {
+			return err
+		}
+		if differs < 0 && found && !slices.ContainsFunc(ahead, w.set.hasOtherKeys) {
 			return nil
 		}
 

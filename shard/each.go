@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 
 	"github.com/kith-go/kith/internal/api/duty"
@@ -49,9 +50,10 @@ type Node interface {
 // minute. After three failures in a row, the node's status shows a problem. The problem ends with
 // the key's next change or move, when fn returns nil, or a minute after the last pause.
 //
-// The keys are divided among the 256 shards of the set with this name, by [Of]. So all nodes must
-// pass the same prefix, and other work needs another name. Every node keeps the names of all keys
-// in memory. Each blocks and fails as [Set.Run] does, and options apply to the set.
+// The keys are divided among the 256 shards of the set with this name, by [Of]. So other work needs
+// another name: Each fails with [ErrInvalid] if the running workers have another prefix. Every node
+// keeps the names of all keys in memory. Each blocks and fails as [Set.Run] does, and options apply
+// to the set.
 func Each[T any](ctx context.Context, node Node, name string, keys *kv.View[T], fn func(ctx context.Context, key string, value T) error, options ...Option) error {
 	const op = "run keys"
 	if node == nil || keys == nil || fn == nil {
@@ -59,6 +61,7 @@ func Each[T any](ctx context.Context, node Node, name string, keys *kv.View[T], 
 	}
 
 	set := node.Shards(name, eachCount, options...)
+	set.keys = strconv.Quote(keys.Prefix())
 	e := &each[T]{set: set, keys: keys, local: keys.Store().Stale(), fn: fn}
 	e.failures = restart.NewTracker(set.manager.log, func(key string) string { return fmt.Sprintf("the key %q of %q", key, name) })
 	defer node.AddProblems(e.failures.Problems)()

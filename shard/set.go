@@ -28,6 +28,8 @@ type Set struct {
 	group   string // the name of the workers' group, and the subject of calls
 	invalid error  // an invalid argument or option, which all calls return
 
+	keys string // see record.Worker.Keys
+
 	routes atomic.Pointer[routes] // nil until the set is known to exist
 
 	weight         int
