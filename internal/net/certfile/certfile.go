@@ -33,7 +33,8 @@ type Reader struct {
 	pipes map[string][]byte // by path
 }
 
-// Roots returns the certificates in a file, as authorities to trust.
+// Roots returns the certificates in a file, as authorities to trust. It omits those that Go does not
+// support, such as one with a negative serial number, unless no other remains.
 func (r *Reader) Roots(path string) (*x509.CertPool, error) {
 	text, err := r.read(path)
 	if err != nil {
@@ -42,7 +43,7 @@ func (r *Reader) Roots(path string) (*x509.CertPool, error) {
 	if bytes.Contains(text, []byte("-----BEGIN X509 CRL-----")) {
 		return nil, fmt.Errorf("%s: kith does not check revocation lists: remove the block X509 CRL", path)
 	}
-	all, err := certificates(path, text)
+	all, err := certificates(path, text, true)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func (r *Reader) Pair(certPath, keyPath string) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	chain, err := certificates(certPath, certText)
+	chain, err := certificates(certPath, certText, false)
 	if err != nil {
 		return nil, err
 	}

@@ -124,6 +124,33 @@ func TestUnusableCertificates(t *testing.T) {
 	}
 }
 
+func TestBundleWithUnsupportedRoot(t *testing.T) {
+	good, key := certs.New(t, time.Now())
+	other, _ := certs.New(t, time.Now())
+
+	// The serial number follows the version, 3. Its first bit is the sign.
+	const versionAndInteger = "\xa0\x03\x02\x01\x02\x02"
+	raw := []byte(der(other))
+	raw[strings.Index(der(other), versionAndInteger)+len(versionAndInteger)+1] = 0x80
+	odd := armor("CERTIFICATE", string(raw))
+
+	want := x509.NewCertPool()
+	want.AppendCertsFromPEM([]byte(good))
+	for _, bundle := range []string{odd + good, good + odd} {
+		if roots, err := new(Reader).Roots(save(t, bundle)); err != nil || !roots.Equal(want) {
+			t.Errorf("other roots, %v", err)
+		}
+	}
+
+	_, alone := new(Reader).Roots(save(t, odd))
+	_, inChain := new(Reader).Pair(save(t, good+odd+key), "")
+	for _, err := range []error{alone, inChain} {
+		if !strings.Contains(fmt.Sprint(err), "negative serial number") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 // A revocation list would affect only whom TLS trusts.
 func TestRevocationList(t *testing.T) {
 	cert, key := certs.New(t, time.Now())

@@ -1,7 +1,9 @@
 package certfile
 
 import (
+	"cmp"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -54,22 +56,43 @@ func blocks(text []byte) (all []*pem.Block) {
 
 // certificates returns the certificates in a decoded text, at least one. It refuses unknown blocks,
 // which may be certificates that TLS would ignore.
-func certificates(path string, text []byte) (all []*x509.Certificate, err error) {
+//
+// With areRoots, it omits a certificate that is intact, but that package x509 rejects, as Go's own
+// pool does. The bundles of some distributions have such an old root.
+func certificates(path string, text []byte, areRoots bool) (all []*x509.Certificate, err error) {
+	var number int
+	var rejected error
 	for _, block := range blocks(text) {
 		switch kind := block.Type[strings.LastIndexByte(block.Type, ' ')+1:]; {
 		case block.Type == "CERTIFICATE":
+			number++
 			c, err := x509.ParseCertificate(block.Bytes)
-			if err != nil {
-				return nil, fmt.Errorf("%s: certificate %d: %w", path, len(all)+1, err)
+			if err == nil {
+				all = append(all, c)
+				continue
 			}
-			all = append(all, c)
+
+			rejected = fmt.Errorf("%s: certificate %d: %w", path, number, err)
+			if !areRoots || !isIntact(block.Bytes) {
+				return nil, rejected
+			}
 		case !slices.Contains([]string{"KEY", "PARAMETERS", "REQUEST", "CRL"}, kind):
 			return nil, fmt.Errorf("%s: a PEM block of the type %.40s is not supported", path, block.Type)
 		}
 	}
 
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%s contains no certificate in PEM format", path)
+		return nil, cmp.Or(rejected, fmt.Errorf("%s contains no certificate in PEM format", path))
 	}
 	return all, nil
+}
+
+// isIntact reports whether der has the outer structure of a certificate.
+func isIntact(der []byte) bool {
+	var certificate struct {
+		Content, Algorithm asn1.RawValue
+		Signature          asn1.BitString
+	}
+	rest, err := asn1.Unmarshal(der, &certificate)
+	return err == nil && len(rest) == 0
 }
