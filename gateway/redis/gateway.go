@@ -53,6 +53,9 @@ type Options struct {
 	// Sentinel: redis://:PASSWORD@HOST1:26379/1?master_name=NAME&addr=HOST2:26379. User and
 	// password apply to the Sentinels, and also to the servers unless the options username or
 	// password are given.
+	//
+	// Other options are those of go-redis. The gateway overrides those for the protocol, retries, and the
+	// time-outs of dials, reads and writes, because its promises depend on them. New logs a warning for them.
 	URL string
 	// TLS configures the connections of a rediss:// URL, for example with a client certificate or a
 	// private CA. Nil trusts the CAs of the system. New makes a copy.
@@ -119,6 +122,10 @@ func New(o Options) (*Gateway, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	log := o.Logger.With("redis", target.name, "database", target.database)
+	if len(target.overridden) > 0 {
+		log.Warn("options of the Redis URL are overridden: the gateway sets its own protocol and time-outs, and never retries",
+			"options", strings.Join(target.overridden, ", "))
+	}
 
 	return &Gateway{
 		options: o,
