@@ -105,10 +105,10 @@ func load(t *testing.T, pause time.Duration, calls ...func() error) (stop func()
 
 // agent serves the API of a node until the test ends, and returns the registry of a client.
 func agent(t *testing.T, node *kith.Node) *service.Registry {
-	api := httptest.NewServer(httpapi.New(node, httpapi.Options{Open: true}))
+	api := httptest.NewServer(httpapi.New(node, httpapi.Options{Token: "secret"}))
 	t.Cleanup(api.Close)
 
-	c, err := client.New(api.URL, "")
+	c, err := client.New(api.URL, "secret")
 	if err != nil {
 		t.Fatal(err)
 	}
