@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -118,6 +119,39 @@ func TestReadyz(t *testing.T) {
 	}
 }
 
+// The error of a check can quote a key or a value.
+func TestReadyzShowsErrorsOnlyWithToken(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		node := c.Node("alpha")
+		node.RequireForReady("cache", func() error { return fmt.Errorf("private: %w", kith.ErrNotReady) })
+		node.RequireForReady("cards", func() error { panic("private") })
+		api := New(node, Options{Token: "all", ReadToken: "look"})
+
+		for name, tt := range map[string]struct {
+			handler http.Handler
+			token   string
+			shown   bool
+		}{
+			"probes":      {Health(node), "", false},
+			"no token":    {api, "", false},
+			"wrong token": {api, "guess", false},
+			"needs none":  {New(node, Options{}), "", false},
+			"token":       {api, "look", true},
+		} {
+			for _, target := range []string{"/readyz", "/readyz?bootstrap=ok"} {
+				body, _ := io.ReadAll(request(t, tt.handler, "GET", target, "Authorization", "Bearer "+tt.token).Body)
+				if text := string(body); strings.Contains(text, "private") != tt.shown || !strings.Contains(text, "cache: ") || !strings.Contains(text, "cards: ") {
+					t.Errorf("%s: %s gives %s", name, target, text)
+				}
+			}
+		}
+
+		if findings := fmt.Sprint(node.Status().Findings); !strings.Contains(findings, "cache: private") {
+			t.Errorf("the status has %s", findings)
+		}
+	})
+}
+
 // TestReadyzConditions: a condition of the program fails /readyz, also if it hangs or panics, and
 // does not affect Node.Ready.
 func TestReadyzConditions(t *testing.T) {
@@ -139,9 +173,9 @@ func TestReadyzConditions(t *testing.T) {
 			text  string
 		}{
 			{func() error { return nil }, 200, "true"},
-			{func() error { return errors.New("40% loaded") }, 503, "not ready: cache: 40% loaded"},
+			{func() error { return errors.New("40% loaded") }, 503, "not ready: cache: its check fails"},
 			{func() error { return kith.ErrUnknown }, 503, "not ready: cache: "},
-			{func() error { panic("a bug") }, 503, "cache: its check has panicked: a bug"},
+			{func() error { panic("a bug") }, 503, "cache: its check fails"},
 			{func() error { hanging.Add(1); <-release; return nil }, 503, "cache: its check has not returned"},
 		} {
 			remove := node.RequireForReady("cache", tt.check)

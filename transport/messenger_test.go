@@ -210,7 +210,7 @@ func TestManySubjects(t *testing.T) {
 	alpha, bravo := pair(t)
 	var last *transport.Subscription
 	for i := range many {
-		s, err := bravo.Subscribe(fmt.Sprintf("topic/%d/", i))
+		s, err := bravo.Subscribe(fmt.Sprintf("topic/%d/", i), transport.Prefix())
 		if err == nil {
 			err = bravo.Handle(fmt.Sprintf("subject/%d", i), echo)
 		}

@@ -60,7 +60,7 @@ Tell systemd that neither is a failure:
   SuccessExitStatus=130 143
   KillMode=mixed`,
 		Example: `  kith lock backup ./backup.sh --full
-  kith lock --try nightly /usr/local/bin/report          in every replica's crontab
+  kith lock --try reindex ./reindex.sh                   unless it is running already
   kith lock --limit 3 builders -- make -j4
   kith lock deploy                                       hold it until Ctrl-C`,
 		Args: cobra.MinimumNArgs(1),

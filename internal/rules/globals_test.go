@@ -163,7 +163,7 @@ func TestNoGlobalState(t *testing.T) {
 			}
 			t.Errorf("%s: %s is shared by the whole process", path, name)
 		}
-		if strings.HasPrefix(path, "internal/") || strings.HasPrefix(path, "metrics/") { // a collector is a type of Prometheus
+		if strings.HasPrefix(path, "internal/") || strings.HasPrefix(path, "metrics/") || path == "httpapi/gatherer.go" { // types of Prometheus
 			return
 		}
 		for _, name := range foreignTypes(file) {

@@ -10,7 +10,7 @@ import (
 // that contains it, and imports nothing from a layer above its own. ARCHITECTURE.md shows the same.
 var layers = []struct{ name, folders string }{
 	{"programs", "cmd examples tests kithtest internal/testutil/engines"},
-	{"servers", "httpapi metrics forward ratelimit live replica"},
+	{"servers", "httpapi metrics forward ratelimit live replica internal/scrape"},
 	{"kith", "."},
 	{"node", "internal/node"},
 	{"features", "shard cron service gateway client internal/api internal/testutil/replicatest"},
