@@ -76,7 +76,7 @@ func (recordCodec) Encode(records []record) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Decode accepts NUL, because release 0.12.0 stored events that contain it.
+	// Decode accepts NUL, because earlier releases have stored events that contain it.
 	if i := slices.IndexFunc(records, func(r record) bool { return strings.Contains(r.Data, "\x00") }); i >= 0 {
 		return nil, fmt.Errorf("%w: event %d: %w", kv.ErrInvalid, i+1, errNUL)
 	}

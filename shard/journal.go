@@ -50,7 +50,7 @@ type Journal[State, Event any] struct {
 // copy of the state. If the abandoned call returns after all, later calls in this process get four
 // times as long as it took. Reads and other events wait while apply runs.
 //
-// A load calls apply only for events that a release up to 0.12.0 or an import has stored. The owner
+// A load calls apply only for events that an earlier release or an import has stored. The owner
 // saves the resulting state before the first read. If that state does not fit or cannot be encoded as
 // JSON, the owner saves it with its first write.
 //

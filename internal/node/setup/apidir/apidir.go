@@ -32,8 +32,8 @@ const (
 	// TokenFile has the token for TCP, if the server has generated a token.
 	TokenFile = "http.token"
 
-	// urlFile contains Entry.URL, followed by socketOnly if Entry.SocketOnly is set. The command of
-	// release 0.12.0 needs it.
+	// urlFile contains Entry.URL, followed by socketOnly if Entry.SocketOnly is set. Commands find a
+	// home by this file.
 	urlFile    = "http.url"
 	socketOnly = "\nsocket only"
 

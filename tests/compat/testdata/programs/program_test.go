@@ -56,9 +56,11 @@ func run(t *testing.T, main func(*program)) {
 func (p *program) bytes() (sent, written int64) {
 	network := p.Network().Stats()
 	total := network.StreamBytesSent + network.PacketBytesSent
-	for _, node := range p.started {
-		for _, peer := range node.MessageStats().Peers {
-			total += peer.BytesOut
+	if kith.Version == "0.13.0" { // its virtual nodes have another network for messages
+		for _, node := range p.started {
+			for _, peer := range node.MessageStats().Peers {
+				total += peer.BytesOut
+			}
 		}
 	}
 	return int64(total), memdisk.Written.Load()
