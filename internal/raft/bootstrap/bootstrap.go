@@ -105,6 +105,8 @@ type Bootstrapper struct {
 	joining  string            // the ID of the cluster that this node has last decided to join
 	voter    soleVoter         // in the latest round
 	rivals   map[string]string // see rivalry; never changed in place
+
+	callerLists map[string]callerList // by name
 }
 
 // New loads the identity of this node, or creates one. It blocks on disk I/O. It fails if the peers
@@ -114,7 +116,7 @@ func New(cfg Config) (*Bootstrapper, error) {
 	b := &Bootstrapper{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)), plan: newPlan(cfg.Peers, cfg.Override),
 		writing: make(chan struct{}, 1), news: make(chan struct{}, 1),
-		reports: make(map[string]report), foreign: make(map[string]string),
+		reports: make(map[string]report), foreign: make(map[string]string), callerLists: make(map[string]callerList),
 	}
 	b.evidence = evidence{late: cfg.Late, listen: cfg.Listen, listenUntil: time.Now().Add(cfg.Listen)}
 	if b.cfg.Now == nil {
@@ -190,6 +192,7 @@ func (b *Bootstrapper) Run(ctx context.Context) (Identity, error) {
 		if ctx.Err() != nil {
 			continue
 		}
+		r.callerLists = b.keptCallerLists()
 		d := b.conclude(ctx, &r)
 		if b.act(ctx, r, &d) {
 			pause = minPause

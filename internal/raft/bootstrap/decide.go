@@ -25,6 +25,8 @@ type round struct {
 	known    map[string]string // directories of peers before this round
 	rivals   map[string]string // addresses of the possible rivals that were asked, by name
 	askedAll bool              // all listed peers were asked, not only the voters
+
+	callerLists map[string]callerList // by name; they only explain a wait
 }
 
 // action is what a node does next.
@@ -65,7 +67,7 @@ func (r round) decide() decision {
 	case formCluster:
 		d = r.decideForming()
 	}
-	d.finding = f
+	d.state, d.finding = r.explainLists(d.state), f
 	return d
 }
 
@@ -214,8 +216,11 @@ func (r round) obstacle(name string, rec *Record) string {
 		return promised(rep.Promise)
 	case rec != nil && rep.Feature < rec.Feature:
 		return fmt.Sprintf("is too old for this cluster, which begins at feature level %d: install the release that the other nodes run", rec.Feature)
+	case rec == nil && !slices.Equal(rep.Plan.Peers, r.plan.Peers):
+		return anotherList
 	case rec == nil && !rep.Plan.same(r.plan):
-		return printable(fmt.Sprintf("has another peers list: %v; this node has %v", rep.Plan, r.plan))
+		return printable(fmt.Sprintf("has %s in Config.BootstrapVoters (--bootstrap-voters), and this node has %s",
+			rep.Plan.overrideText(), r.plan.overrideText()))
 	case rec == nil && rep.Listening:
 		return listening
 	}

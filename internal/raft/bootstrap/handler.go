@@ -29,6 +29,7 @@ func (b *Bootstrapper) handle(ctx context.Context, from string, body []byte, raf
 	if m.From.Name != from {
 		return refused, fmt.Sprintf("the request names %q as its sender and came from %q", m.From.Name, from)
 	}
+	b.keepCallerList(m.From)
 	if b.keep(m.From) {
 		wakeup.Signal(b.news)
 	}

@@ -109,17 +109,8 @@ func (p plan) check(self string) error {
 	return nil
 }
 
-// String describes the plan in error messages.
-func (p plan) String() string {
-	text := "voters " + join(p.voters())
-	if learners := p.learners(); len(learners) > 0 {
-		text += "; learners " + join(learners)
-	}
-	if len(p.Override) > 0 {
-		text += "; override " + strings.Join(p.Override, ", ")
-	}
-	return text
-}
+// overrideText describes the override in error messages.
+func (p plan) overrideText() string { return cmp.Or(strings.Join(p.Override, ", "), "no names") }
 
 // join lists the first few items.
 func join[T fmt.Stringer](items []T) string {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kith-go/kith/internal/base/listdiff"
 )
 
 // WarnAfter is how long a node waits at its start for other nodes, or for DNS, before it logs a
@@ -40,6 +42,9 @@ type State struct {
 	ClusterID string
 	// Waiting lists the peers that the node waits for. For a member it lists peers of other clusters.
 	Waiting []Wait
+	// OddLists are the peers lists that keep the cluster from forming. Waiting begins with their nodes. They
+	// must not be changed.
+	OddLists []listdiff.Odd
 	// Err is nil, or wraps ErrNotMember, ErrConflict, an error of the disk, or why the state is lost.
 	Err error
 }
@@ -147,9 +152,12 @@ func (b *Bootstrapper) setState(s State) {
 	for _, w := range s.Waiting {
 		attrs = append(attrs, slog.String(w.Name, w.Why))
 	}
-	if s.Err != nil {
+	switch {
+	case s.Err != nil:
 		b.log.Warn("waiting to form or join a cluster", append(attrs, "error", s.Err)...)
-	} else {
+	case len(s.OddLists) > 0:
+		b.log.Warn("cannot form a cluster, because the peers lists differ", attrs...)
+	default:
 		b.log.Info("waiting to form or join a cluster", attrs...)
 	}
 }
