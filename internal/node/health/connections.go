@@ -91,7 +91,7 @@ func (d *diagnosis) connections(silent []string) {
 // connected reports that the connections work, unless there is a finding about them.
 func (d *diagnosis) connected() {
 	switch {
-	case d.has(func(f Finding) bool { return f.Code == dnsBlocks.code }):
+	case d.has(func(f Finding) bool { return f.Code == dnsBlocks.code || f.Code == peersListsDisagree.code }):
 	case d.excused:
 		d.fine(aboutConnections, "no fault found; ports of nodes with busy processors could not be examined")
 	case d.partial():
@@ -200,7 +200,9 @@ func (d *diagnosis) otherPorts(all []view) {
 			remedy("; allow UDP to that port between them")
 	}
 
-	if failed := where(all, func(v view) bool { return v.Messages.Failure != "" && v.Lookup.Failure == "" }); len(failed) > 0 {
+	// Until there is a cluster, a node refuses the messages of nodes that its own list lacks.
+	listsDisagree := d.has(func(f Finding) bool { return f.Code == peersListsDisagree.code })
+	if failed := where(all, func(v view) bool { return v.Messages.Failure != "" && v.Lookup.Failure == "" }); len(failed) > 0 && !listsDisagree {
 		d.add(messagesBlocked, failed[0].Name, "%s cannot send messages to %s at %s",
 			origins(failed), failed[0].Name, failed[0].Messages.Address).
 			remedy("; allow TCP to that port between them")

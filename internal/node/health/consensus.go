@@ -55,6 +55,9 @@ func (d *diagnosis) consensus(n *Node) {
 	switch s.State {
 	case "bootstrapping", "joining":
 		waiting := cmp.Or(strings.Join(s.Waiting, "; "), "this node is about to take part")
+		if odd := len(n.List.Odd); odd > 0 { // these come first, and have findings of their own
+			waiting = strings.Join(append([]string{"the peers lists differ"}, s.Waiting[min(odd, len(s.Waiting)):]...), "; ")
+		}
 		f := d.add(clusterIncomplete, self, "the cluster is not complete yet: %s", waiting)
 		if LacksQuorum(s) && len(s.Waiting) > 0 {
 			f.remedy("; %s", n.majorityAdvice())

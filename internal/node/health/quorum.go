@@ -172,6 +172,9 @@ func (d *diagnosis) majorityAdvice() string {
 	if slices.ContainsFunc(best.Findings, func(f kithtype.Finding) bool { return f.Code == nodeRemoved.code }) {
 		return resetAdvice(best)
 	}
+	if d.has(func(f Finding) bool { return f.Code == movedOrCopied.code }) {
+		return movedAdvice
+	}
 	if d.has(func(f Finding) bool { return f.Code == entryChanged.code }) {
 		return changedAdvice
 	}

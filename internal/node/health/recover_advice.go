@@ -33,6 +33,9 @@ func (n *Node) majorityAdvice() string {
 	if n.RemovalWitness != "" {
 		return resetAdvice(n.Status)
 	}
+	if n.waitsAsCopy() {
+		return movedAdvice
+	}
 	if len(n.changedVoters()) > 0 {
 		return changedAdvice
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/listdiff"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
@@ -46,6 +47,10 @@ func (n *Node) Status() consensus.Status {
 	}
 	return s
 }
+
+// OddLists returns the peers lists that keep the cluster from forming. They must not be changed. It does
+// not block.
+func (n *Node) OddLists() []listdiff.Odd { return n.bootstrap.State().OddLists }
 
 // HasJustStarted: see [consensus.Replica.HasJustStarted].
 func (n *Node) HasJustStarted() bool {

@@ -90,7 +90,7 @@ func (b *batcher) write(batch []*pendingJoin) (changed bool) {
 	defer cancel()
 
 	var edits []placement.Request
-	list, err := b.node.Cluster.EditPeers(ctx, func(list *peers.Peers) (*peers.Peers, error) {
+	list, err := b.node.Cluster.PlacePeers(ctx, func(list *peers.Peers) (*peers.Peers, error) {
 		edits = nil
 		for _, p := range batch {
 			var next *peers.Peers

@@ -33,7 +33,7 @@ type Cluster interface {
 	Status() kithtype.ConsensusStatus
 	AgreedPeers() (list *peers.Peers, revision uint64)
 	ReadPeers(ctx context.Context) (*peers.Peers, error)
-	EditPeers(ctx context.Context, edit func(agreed *peers.Peers) (*peers.Peers, error)) (*peers.Peers, error)
+	PlacePeers(ctx context.Context, edit func(agreed *peers.Peers) (*peers.Peers, error)) (*peers.Peers, error)
 }
 
 // Node has the parts of this node that the package uses.

@@ -1,10 +1,13 @@
 package peerlist
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -82,10 +85,54 @@ func (r *Reconciler) checkAway() {
 	r.away = len(r.differing) > 0 && (r.homeSince.IsZero() || time.Since(r.homeSince) < moveTime)
 }
 
+// FormerEntry returns this node's entry in the cluster's list, if the node is away and its own list leads to
+// no other member, as with a founder that lists only itself. Otherwise it returns nil. Nothing tells such a
+// node from a copy whose original is stopped, so it waits until a member calls it. The result must not be
+// changed. FormerEntry does not block.
+func (r *Reconciler) FormerEntry() *peers.Peer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.away || r.listless || r.hadLeader || r.own == nil {
+		return nil
+	}
+
+	former, _ := r.base.Agreed.Get(r.self.Name)
+	for _, p := range r.base.Agreed.Sorted() {
+		if former == nil && p.PID == r.self.PID { // it was also renamed
+			former = p
+		} else if _, err := r.own.Get(p.Name); err == nil && p.Name != r.self.Name {
+			return nil
+		}
+	}
+	return former
+}
+
 // IsAway reports whether this node must not dial the addresses of the agreed list; see StartAt. It
 // does not block.
 func (r *Reconciler) IsAway() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.away
+}
+
+// MoveCommand returns the command line that replaces one entry of the cluster's list by another.
+func MoveCommand(from, to *peers.Peer) string {
+	words := []string{"kith peers replace", from.Name}
+	flag := func(name string, value any, needed bool) {
+		if needed {
+			words = append(words, "--"+name, phrase.Word(fmt.Sprint(value)))
+		}
+	}
+
+	if to.Name != from.Name {
+		words = append(words, to.Name)
+	}
+	flag("pid", to.PID, to.Name != from.Name || to.PID != from.PID)
+	flag("ip", to.IPAddr, to.IPAddr != "")
+	flag("domain", to.Domain, to.Domain != "")
+	flag("hostname", to.Hostname, to.Hostname != "")
+	flag("port", to.Port, true)
+	flag("control-port", to.ControlPort, to.ControlPort != 0)
+	flag("zone", to.Zone, to.Zone != "")
+	return strings.Join(words, " ")
 }

@@ -16,8 +16,7 @@ import (
 // BaseFile is the name of the file in the state directory that contains a Base.
 const BaseFile = statedir.PeersBaseFile
 
-// Base contains the peers lists that a node stores for its next start. No decision of the cluster
-// depends on it.
+// Base contains the peers lists that a node stores for its next start. The node can do without it.
 type Base struct {
 	// Read is the node's own list. Agreed is the cluster's last list that contained this node.
 	Read   *peers.Peers `json:"read"`

@@ -3,7 +3,6 @@ package peerlist
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -195,6 +194,7 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	} else if s.Count.Counted != nil || s.Count.Claimed != nil {
 		c.last = s.Count.ListCount
 	}
+	c.last.Commanded = s.Count.Commanded // a command can store the key before the leader does
 
 	confirmed := c.confirmClaim(ctx)
 	f := c.gather(ctx, s)
@@ -217,7 +217,7 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	if implied || have.Counted == nil && !slices.ContainsFunc(s.Voters, hasSeat) {
 		have = c.last
 	}
-	if !Same(d.list, s.Agreed) || !sameCount(d.count, have) || !d.pending.Equal(s.Pending) || s.Count.Provisional {
+	if !Same(d.list, s.Agreed) || !d.count.Equal(have) || !d.pending.Equal(s.Pending) || s.Count.Provisional {
 		s.Count.ListCount = c.last
 		err = c.write(ctx, func(ctx context.Context) error { return c.cluster.CommitCount(ctx, s, d.list, d.count, d.pending) })
 	}
@@ -225,7 +225,7 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	switch {
 	case slices.ContainsFunc(d.pending.Leaving, func(l state.Leaver) bool { return l.Hold == "" }):
 		return removalPause, err
-	case c.differs || !confirmed || len(d.concerned) > 0 || slices.ContainsFunc(s.Voters, f.isSilent):
+	case c.differs || !confirmed || len(d.concerned)+len(d.count.Contested) > 0 || slices.ContainsFunc(s.Voters, f.isSilent):
 		return refetchPause, err
 	}
 	return 0, err
@@ -235,10 +235,6 @@ func (c *counter) write(ctx context.Context, commit func(context.Context) error)
 	ctx, cancel := late.From(ctx).WithTimeout(ctx, writeTimeout, 2*late.Commit)
 	defer cancel()
 	return commit(ctx)
-}
-
-func sameCount(a, b state.ListCount) bool {
-	return (a.Counted == nil) == (b.Counted == nil) && maps.Equal(a.Counted, b.Counted) && maps.Equal(a.Claimed, b.Claimed)
 }
 
 func namesOf(list []*peers.Peer) (names []string) {

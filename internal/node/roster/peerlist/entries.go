@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/listdiff"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -125,8 +126,11 @@ func renames(p, q *peers.Peer) bool {
 
 // collide reports whether two peers with different names conflict, so that one list cannot contain
 // both.
-func collide(p, q *peers.Peer) bool {
-	return p.PID == q.PID || Occupant(&peers.Peers{Peers: []*peers.Peer{p}}, q) != nil
+func collide(p, q *peers.Peer) bool { return p.PID == q.PID || sharesAddress(p, q) }
+
+// sharesAddress reports whether two peers with different names use the same port of one host.
+func sharesAddress(p, q *peers.Peer) bool {
+	return Occupant(&peers.Peers{Peers: []*peers.Peer{p}}, q) != nil
 }
 
 // differingPeers returns the sorted names of the peers that only one of two lists has, or that
@@ -145,6 +149,33 @@ func differingPeers(a, b *peers.Peers) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// fieldsOf returns the fields that differingPeers compares, for those of the named peers that list has.
+func fieldsOf(list *peers.Peers, names []string) listdiff.Entries {
+	all := make(listdiff.Entries)
+	for _, name := range names {
+		p, err := list.Get(name)
+		if err != nil {
+			continue
+		}
+
+		address, control := "ip_address", ""
+		if p.IPAddr == "" {
+			address = "address"
+		}
+		if p.Control() != (&peers.Peer{Port: p.Port}).Control() {
+			control = fmt.Sprint(p.Control())
+		}
+		all[name] = []listdiff.Field{
+			{Key: "pid", Value: fmt.Sprint(p.PID)},
+			{Key: address, Value: p.Host()},
+			{Key: "port", Value: fmt.Sprint(p.Port)},
+			{Key: "control_port", Value: control},
+			{Key: "zone", Value: p.Zone},
+		}
+	}
+	return all
 }
 
 // Removed returns the peers that are in before but not in after. A renamed peer does not count as

@@ -20,7 +20,8 @@ const (
 )
 
 // gather returns the facts for a decision. It asks the voters, and then the nodes whose entries may
-// change: a node can object to a change, or claim the entry that a voter has for it.
+// change: a node can object to a change, or claim the entry that a voter has for it. While an entry is
+// contested, it also asks other members.
 func (c *counter) gather(ctx context.Context, s Replicated) facts {
 	p := poll{
 		counter:  c,
@@ -34,11 +35,16 @@ func (c *counter) gather(ctx context.Context, s Replicated) facts {
 		last:       c.last,
 		voters:     s.Voters,
 		nonmembers: s.Nonmembers,
+		renamed:    s.Renamed,
 		reports:    p.reports,
 		omissions:  c.omissions,
 	}
 
-	asked := make(map[string][]*peers.Peer)
+	if slices.Equal(s.Voters, []string{c.self.Name}) {
+		f.restored = c.restoredList()
+	}
+
+	asked := make(map[string][]string)
 	for _, voter := range s.Voters {
 		asked[voter] = nil
 	}
@@ -63,12 +69,21 @@ func (c *counter) gather(ctx context.Context, s Replicated) facts {
 			// Dial only nodes that are alive. An old address may belong to another cluster by now, and
 			// the new nodes of that cluster would keep waiting while a member dials them.
 			if c.differs = true; own[name] != nil && c.cluster.Alive(name) {
-				asked[name] = append(asked[name], own[name])
+				asked[name] = append(asked[name], own[name].ControlEndpoint())
 			}
 		}
 	}
-	for _, name := range decide(f).concerned {
-		if _, known := asked[name]; !known && p.listed[name] != nil && !slices.Contains(s.Voters, name) {
+	for name, addr := range c.last.Restored {
+		if c.cluster.Alive(name) {
+			asked[name] = append(asked[name], addr)
+		}
+	}
+
+	d := decide(f)
+	listed := slices.DeleteFunc(d.concerned, func(name string) bool { return p.listed[name] == nil })
+	alive := slices.DeleteFunc(d.witnesses, func(name string) bool { return !c.cluster.Alive(name) })
+	for _, name := range slices.Concat(listed, alive) {
+		if _, known := asked[name]; !known && !slices.Contains(s.Voters, name) {
 			asked[name] = nil
 		}
 	}
@@ -90,9 +105,9 @@ type poll struct {
 	reports  map[string]Report // only running nodes have a report
 }
 
-// askAll asks the nodes concurrently. The map gives, for each name, the entries that voters have for
-// that node.
-func (p poll) askAll(ctx context.Context, nodes map[string][]*peers.Peer) {
+// askAll asks the nodes concurrently. The map gives, for each name, further control addresses
+// at which that node may run.
+func (p poll) askAll(ctx context.Context, nodes map[string][]string) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for name, places := range nodes {
@@ -110,7 +125,7 @@ func (p poll) askAll(ctx context.Context, nodes map[string][]*peers.Peer) {
 // ask returns the report of a node, and whether it runs. The answer from the listed address takes
 // precedence, so that a copy of a running node cannot answer in its place. A claim counts only if the
 // node has answered at the claimed address.
-func (p poll) ask(ctx context.Context, name string, places []*peers.Peer) (Report, bool) {
+func (p poll) ask(ctx context.Context, name string, places []string) (Report, bool) {
 	alive, timeout := p.cluster.Alive(name), downTimeout
 	var addrs []string
 	add := func(addr string) {
@@ -124,7 +139,7 @@ func (p poll) ask(ctx context.Context, name string, places []*peers.Peer) (Repor
 		add(listed.ControlEndpoint())
 	}
 	for _, place := range places {
-		add(place.ControlEndpoint())
+		add(place)
 	}
 	if alive {
 		if timeout = askTimeout; !own {

@@ -72,7 +72,9 @@ type Replicated struct {
 	Voters   []string
 	// Nonmembers are the peers of Agreed that are no members.
 	Nonmembers []string
-	// Inherited means that release 0.12.0, which ignored some lists, may have run this cluster.
+	// Renamed has the name in Agreed of each member that still has a former name, by that name.
+	Renamed map[string]string
+	// Inherited means that the state is from a release that stored no count, and ignored some lists.
 	Inherited bool
 	Count     state.StoredCount
 	Pending   state.ListPending
@@ -119,6 +121,7 @@ type Reconciler struct {
 	homeSince time.Time    // since when an away node is listed where it runs
 	hadLeader bool
 	lostAt    time.Time // since when this node knows no leader, zero while it does
+	unlisted  time.Time // when an unlisted node has last caused a count
 	differing []string  // see checkOwn
 	foreign   error     // see checkOwn
 	failure   error     // why this leader keeps failing to store a count
@@ -219,6 +222,14 @@ func (r *Reconciler) Expected() *peers.Peers {
 		return own
 	}
 	return entriesOf(r.base.Restored).with(entriesOf(r.agreed)).list()
+}
+
+// restoredList returns the cluster's list at the restore or recovery that this node has begun its
+// cluster with, or nil. It must not be changed.
+func (r *Reconciler) restoredList() *peers.Peers {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.base.Restored
 }
 
 // lists is Lists with the revision of agreed.

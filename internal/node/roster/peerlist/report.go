@@ -4,14 +4,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kith-go/kith/internal/base/listdiff"
 	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/peers"
 )
 
 // Question asks a node about its own list. The zero value only checks whether the node is running.
-// During a rolling upgrade, nodes of release 0.12.0 send the zero value, and their answer to any
-// question decodes as a zero Report.
 type Question struct {
 	// Revision is the revision of the leader's list. If it is not 0, the node answers with its
 	// report.
@@ -108,8 +107,9 @@ func (r *Reconciler) checkOwn() {
 
 // Waiting says where lists differ from the cluster's.
 type Waiting struct {
-	// Differing are the peers in which this node's own list differs, apart from Leaving.
-	Differing []string
+	// Difference says how this node's own list differs from the cluster's, or is "". It leaves out the
+	// entries whose change waits.
+	Difference string
 	// Leaving are the peers whose removal waits.
 	Leaving []state.Leaver
 	// Conflicts describe the entries that cannot be applied until an operator acts.
@@ -141,9 +141,11 @@ func (r *Reconciler) Waiting() Waiting {
 	if list, err := r.usable(); err != nil {
 		w.Conflicts = append(w.Conflicts, err.Error())
 	} else if list != nil {
-		w.Differing = slices.DeleteFunc(slices.Clone(r.differing), func(name string) bool {
-			return slices.ContainsFunc(w.Leaving, func(l state.Leaver) bool { return l.Name == name })
+		names := slices.DeleteFunc(slices.Clone(r.differing), func(name string) bool {
+			leaves := slices.ContainsFunc(w.Leaving, func(l state.Leaver) bool { return l.Name == name })
+			return leaves || slices.Contains(pending.Deferred, name)
 		})
+		w.Difference = listdiff.Describe(fieldsOf(list, names), fieldsOf(r.agreed, names))
 	}
 	return w
 }

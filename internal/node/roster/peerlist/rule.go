@@ -16,7 +16,8 @@ import (
 // list is authoritative. The leader compares the voters' lists entry by entry, and finds the
 // version of each entry that a majority has. The result is called the count. The cluster's list
 // changes when the count changes (S18). Commands and joins edit the cluster's list directly, so
-// their edits last until the count changes again.
+// their edits last until the count changes again. contest.go keeps a change of the voters from
+// undoing either.
 
 const (
 	// A member that most lists omit is removed after runningWait if it is running, and after
@@ -34,6 +35,11 @@ type facts struct {
 	last       state.ListCount
 	voters     []string
 	nonmembers []string // the listed peers that are not members, and so have no state to lose
+	// renamed has the new name of each member that the list has renamed, and that has not restarted.
+	renamed map[string]string
+	// restored is the list at the last restore or recovery, if the node that has begun the cluster with
+	// it is the only voter. Otherwise it is nil.
+	restored *peers.Peers
 	// reports has an entry for each running node. A node that was not asked, or has not answered,
 	// has a zero report.
 	reports map[string]Report
@@ -57,25 +63,40 @@ type decision struct {
 	omissions map[string]omission
 	// concerned are the entries that most lists have changed, whether or not the decision applies that.
 	concerned []string
+	// witnesses are the nodes whose lists matter for contested entries.
+	witnesses []string
 }
 
 // decide applies the rule. It has no effects, and does not change f.
 func decide(f facts) decision {
 	r := ruling{facts: f, listed: entriesOf(f.agreed), lists: make(map[string]entries)}
-	r.count = state.ListCount{Counted: maps.Clone(f.last.Counted), Claimed: make(map[string]string)}
-	for _, voter := range f.voters {
-		if list := f.reports[voter].List; list != nil {
-			r.lists[voter] = entriesOf(list)
-		}
+	r.renamed = cloned(f.renamed)
+	r.count = state.ListCount{
+		Counted:   maps.Clone(f.last.Counted),
+		Claimed:   make(map[string]string),
+		Commanded: cloned(f.last.Commanded),
+		Contested: cloned(f.last.Contested),
+		Restored:  cloned(f.last.Restored),
 	}
 
+	r.reviewCommands()
 	r.reviewClaims()
-	changes, omitted := r.compare(r.majority())
+	majority := r.majority()
+	r.reviewRestored(majority)
+	changes, omitted := r.compare(majority)
 	due := r.scheduleRemovals(omitted, changes)
 	r.apply(changes, due, omitted)
 	r.applyClaims()
+	r.reviewContests()
 
-	d := decision{list: f.agreed, count: r.count, pending: r.pending, omissions: r.omissions, concerned: r.concerned}
+	d := decision{
+		list:      f.agreed,
+		count:     r.count,
+		pending:   r.pending,
+		omissions: r.omissions,
+		concerned: r.concerned,
+		witnesses: r.witnesses,
+	}
 	if r.changed {
 		d.list = r.listed.list()
 	}
@@ -86,7 +107,8 @@ func decide(f facts) decision {
 // ruling makes one decision.
 type ruling struct {
 	facts
-	lists map[string]entries // of the voters that have reported one
+	lists map[string]entries // see listOf
+	seats int                // the voters that count towards the size of a majority
 
 	listed    entries // the cluster's list, with the changes so far
 	changed   bool
@@ -94,6 +116,22 @@ type ruling struct {
 	pending   state.ListPending
 	omissions map[string]omission
 	concerned []string
+	witnesses []string
+}
+
+// cloned is like maps.Clone, but never returns nil.
+func cloned[V any](m map[string]V) map[string]V {
+	clone := make(map[string]V, len(m))
+	maps.Copy(clone, m)
+	return clone
+}
+
+// listOf returns the entries of the list that a node has reported, or nil if there is none.
+func (r *ruling) listOf(name string) entries {
+	if list := r.reports[name].List; list != nil && r.lists[name] == nil {
+		r.lists[name] = entriesOf(list)
+	}
+	return r.lists[name]
 }
 
 func (f facts) runs(name string) bool {
@@ -123,42 +161,19 @@ func (r *ruling) objects(name string, e entry) bool {
 	return err == nil && peerEntry(own).place() != e.place()
 }
 
-// isBacked reports whether any voter's list has the peer with this PID, address, ports and zone
-// (see placeOf).
-func (r *ruling) isBacked(name, place string) bool {
-	return slices.ContainsFunc(r.voters, func(voter string) bool { return r.lists[voter][name].place() == place })
-}
-
-// reviewClaims keeps the claims (Report.Claim) that are still in the cluster's list, and that the
-// count has not confirmed. If no voter's list has a claimed entry any more, the claim becomes the
-// last count of that entry. The majority's version then differs from the last count, and so
-// replaces the entry.
-func (r *ruling) reviewClaims() {
-	undecided := r.count.Counted == nil || slices.ContainsFunc(r.voters, r.isSilent)
-	for name, hash := range r.last.Claimed {
-		switch place := placeOf(hash); {
-		case place != r.listed[name].place() || place == placeOf(r.count.Counted[name]):
-		case undecided || r.isBacked(name, place):
-			r.count.Claimed[name] = hash
-		default:
-			r.count.Counted[name] = hash
-		}
-	}
-}
-
 // majority returns the entries on which a majority of the voters agree. Voters with Report.None do
 // not count. If a majority omits a name, its entry is zero.
 func (r *ruling) majority() entries {
-	seats, names := 0, r.listed.hashes()
+	names := r.listed.hashes()
 	maps.Copy(names, r.count.Counted)
 	var lists []entries
 	for _, voter := range r.voters {
 		if r.reports[voter].None {
 			continue
 		}
-		if seats++; !r.isSilent(voter) {
-			lists = append(lists, r.lists[voter])
-			maps.Copy(names, r.lists[voter].hashes())
+		if r.seats++; !r.isSilent(voter) {
+			lists = append(lists, r.listOf(voter))
+			maps.Copy(names, r.listOf(voter).hashes())
 		}
 	}
 
@@ -170,13 +185,13 @@ func (r *ruling) majority() entries {
 			same[e.hash]++
 			placed[e.place()]++
 
-			if 2*same[e.hash] > seats {
+			if 2*same[e.hash] > r.seats {
 				result[name] = e
 				break
 			}
 			// Lists may differ in descriptions, such as a time stamp, and still agree on a new PID,
 			// address, port or zone.
-			if 2*placed[e.place()] > seats && e.place() != placeOf(r.count.Counted[name]) {
+			if 2*placed[e.place()] > r.seats && e.place() != placeOf(r.count.Counted[name]) {
 				result[name] = e
 			}
 		}
@@ -194,12 +209,16 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 	settled := !slices.ContainsFunc(r.voters, func(voter string) bool { return r.listed[voter].peer == nil })
 	if r.count.Counted == nil { // the first count only sets the baseline, so it must include all voters
 		r.pending.Awaited = r.awaited()
-		if settled && len(r.pending.Awaited) == 0 && len(r.lists) > 0 {
+		if settled && len(r.pending.Awaited) == 0 && r.hasLists() {
 			r.count.Counted = entries{}.with(majority).hashes()
 		}
 		return changes, nil
 	}
 
+	var lists []watchedList
+	if len(r.count.Contested) > 0 {
+		lists = r.watched()
+	}
 	for _, name := range slices.Sorted(maps.Keys(majority)) {
 		e, counted, listed := majority[name], r.count.Counted[name], r.listed[name]
 		if mutation.Bug(mutation.UndoCommands) {
@@ -207,13 +226,15 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 		}
 
 		moves := e.place() != listed.place()
+		outdated, late := r.isOutdated(name, majority, lists)
 		switch {
 		case e.hash == counted:
-		case e.hash == listed.hash, moves && e.place() == placeOf(counted):
-			// A changed description must not undo a command.
+		case e.hash == listed.hash, moves && e.place() == placeOf(counted), late, e.hash == "" && r.hasJoinedAgain(name):
+			// Neither a changed description nor an earlier edit may undo a command.
 			if settled {
 				r.record(name, e)
 			}
+		case outdated:
 		case e.hash == "" && isPeer(name):
 			omitted, r.concerned = append(omitted, name), append(r.concerned, name)
 		case moves && r.objects(name, e):
@@ -225,9 +246,14 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 	return changes, omitted
 }
 
+// hasLists reports whether any voter has reported a list.
+func (r *ruling) hasLists() bool {
+	return slices.ContainsFunc(r.voters, func(voter string) bool { return r.reports[voter].List != nil })
+}
+
 // awaited returns the silent voters, sorted. There are none if the others show that the cluster runs without lists.
 func (r *ruling) awaited() []string {
-	if len(r.lists) == 0 && slices.ContainsFunc(r.voters, func(voter string) bool { return r.reports[voter].None }) {
+	if !r.hasLists() && slices.ContainsFunc(r.voters, func(voter string) bool { return r.reports[voter].None }) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Sorted(slices.Values(r.voters)), func(voter string) bool { return !r.isSilent(voter) })
@@ -259,7 +285,7 @@ func (r *ruling) scheduleRemovals(omitted []string, changes entries) (due []stri
 
 		leaver := state.Leaver{Name: name}
 		switch end := o.since.Add(o.wait()); {
-		case slices.Contains(r.nonmembers, name) && (r.isSilent(name) || !r.objects(name, entry{})):
+		case slices.Contains(r.nonmembers, name) && (!r.objects(name, entry{}) || r.isSilent(name) && r.count.Restored[name] == ""):
 			due = append(due, name)
 		case r.objects(name, entry{}):
 			leaver.Hold = state.HoldVeto
@@ -300,24 +326,34 @@ func (r *ruling) apply(changes entries, due, omitted []string) {
 	}
 
 	_ = r.try(removals, omitted) // fails only if no peer would remain
+
+	// An entry that fits once the other changes have applied only has to wait, as in a renumbered list.
+	changing := make(entries)
+	for _, name := range r.concerned {
+		changing[name] = entry{}
+	}
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
-		e := changes[name]
-		awaited := func(other string) bool {
-			old := r.listed[other].peer
-			return e.peer != nil && old != nil && collide(old, e.peer)
+		change := entries{name: changes[name]}
+		if r.try(change, omitted) == nil {
+			delete(changing, name)
+			continue
 		}
-		if err := r.try(entries{name: e}, omitted); err != nil && !slices.ContainsFunc(omitted, awaited) {
-			what := fmt.Sprintf("the metadata %.64q", e.key)
-			if e.peer != nil {
-				what = "the entry of " + name
-			}
-			r.pending.Conflicts = append(r.pending.Conflicts,
-				fmt.Sprintf("%s in most lists does not fit into the cluster's list: %s", what, phrase.Error(err)))
-		}
-		if len(r.pending.Conflicts) == maxConflicts {
+
+		if err := r.listed.with(changing).with(change).list().Validate(); err == nil {
+			r.pending.Deferred = append(r.pending.Deferred, name)
+		} else if r.addConflict(changes[name], err); len(r.pending.Conflicts) == maxConflicts {
 			return
 		}
 	}
+}
+
+func (r *ruling) addConflict(e entry, err error) {
+	what := fmt.Sprintf("the metadata %.64q", e.key)
+	if e.peer != nil {
+		what = "the entry of " + e.peer.Name
+	}
+	r.pending.Conflicts = append(r.pending.Conflicts,
+		fmt.Sprintf("%s in most lists does not fit into the cluster's list: %s", what, phrase.Error(err)))
 }
 
 // maxConflicts limits the work and the error text that a list with many conflicting entries causes.
@@ -329,9 +365,8 @@ func merged(a, b entries) entries {
 	return all
 }
 
-// try applies and records the changes if the resulting list is valid. An entry may take the PID or
-// the address of an omitted peer at once if that peer's node has stopped, or if the entry just
-// renames that peer.
+// try applies and records the changes if the resulting list is valid. The omitted peers that they
+// replace leave at once.
 func (r *ruling) try(changes entries, omitted []string) error {
 	if len(changes) == 0 {
 		return nil
@@ -339,9 +374,8 @@ func (r *ruling) try(changes entries, omitted []string) error {
 
 	all := maps.Clone(changes)
 	for _, name := range omitted {
-		old := r.listed[name].peer
 		for _, e := range changes {
-			if old != nil && e.peer != nil && collide(old, e.peer) && (!r.runs(name) || renames(old, e.peer)) {
+			if old := r.listed[name].peer; old != nil && e.peer != nil && r.replaces(e.peer, old) {
 				all[name] = entry{}
 			}
 		}
@@ -351,40 +385,32 @@ func (r *ruling) try(changes entries, omitted []string) error {
 	if err := next.list().Validate(); err != nil {
 		return err
 	}
-	r.listed, r.changed = next, true
+	r.setList(next)
 	for name, e := range all {
 		r.record(name, e)
 	}
 	return nil
 }
 
-// applyClaims lists each starting node at the address where it runs, if at least one voter's list
-// has that entry. A node that was removed cannot return in this way.
-func (r *ruling) applyClaims() {
-	for _, name := range slices.Sorted(maps.Keys(r.reports)) {
-		report := r.reports[name]
-		if report.Claim == nil || sameEndpoint(r.listed[name].peer, report.Claim) {
-			continue
-		}
-		claim := peerEntry(report.Claim)
-		if !r.isBacked(name, claim.place()) {
-			continue
-		}
+// replaces reports whether p takes the place of an omitted peer without a wait. A running node can only
+// be renamed, and only if its own list agrees. A stopped one gives up its address to any peer, but its
+// PID only to a new peer: a template that numbers the hosts it reaches passes the PID of a rebooting
+// host to a neighbour.
+func (r *ruling) replaces(p, omitted *peers.Peer) bool {
+	if r.runs(omitted.Name) {
+		return renames(omitted, p) && !r.objects(omitted.Name, entry{})
+	}
+	return sharesAddress(omitted, p) || p.PID == omitted.PID && r.listed[p.Name].peer == nil
+}
 
-		changes, moves, belongs := entries{name: claim}, r.listed[name].peer != nil, false
-		own := entriesOf(report.List)
-		for other, e := range r.listed {
-			switch {
-			case other == name || e.peer == nil:
-			case renames(e.peer, claim.peer):
-				changes[other], moves = entry{}, true
-			case own[other].place() == e.place():
-				belongs = true // to this cluster, and not to another one at a reused address
+// setList replaces the cluster's list, and notes the members that this renames.
+func (r *ruling) setList(next entries) {
+	if diff := r.listed.list().Diff(next.list()); len(diff.Added) > 0 {
+		for _, old := range diff.Removed {
+			if i := slices.IndexFunc(diff.Added, func(p *peers.Peer) bool { return renames(old, p) }); i >= 0 {
+				r.renamed[old.Name] = diff.Added[i].Name
 			}
 		}
-
-		if next := r.listed.with(changes); (moves || report.New && belongs) && next.list().Validate() == nil {
-			r.listed, r.changed, r.count.Claimed[name] = next, true, claim.hash
-		}
 	}
+	r.listed, r.changed = next, true
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// listOf parses words such as "a", "c@2", "d#3" and "key=value". The letter gives a peer its PID and
-// address. @ puts it into another network, and # gives it the PID and address of that position.
+// listOf parses words such as "a", "c@2", "d#3", "e%4" and "key=value". The letter gives a peer its PID
+// and address. @ puts it into another network, # gives it the PID and address of that position, and %
+// only the PID.
 func listOf(text string) *peers.Peers {
 	list := &peers.Peers{Info: map[string]any{}}
 	for word := range strings.FieldsSeq(text) {
@@ -23,10 +24,14 @@ func listOf(text string) *peers.Peers {
 			continue
 		}
 
+		word, number, renumbered := strings.Cut(word, "%")
 		word, network, _ := strings.Cut(word, "@")
 		name, position, _ := strings.Cut(word, "#")
 		pid, _ := strconv.Atoi(cmp.Or(position, fmt.Sprint(name[0]-'a'+1)))
 		addr := fmt.Sprintf("10.0.%s.%d", cmp.Or(network, "0"), pid)
+		if renumbered {
+			pid, _ = strconv.Atoi(number)
+		}
 		list.Peers = append(list.Peers, &peers.Peer{Name: name, PID: uint32(pid), IPAddr: addr, Port: 6000})
 	}
 	return list
@@ -72,11 +77,19 @@ func TestDecide(t *testing.T) {
 		{name: "a running node does not", agreed: "a b c", lists: "a b: a b c@1; c: a b c", wait: time.Hour},
 		{name: "nor does a silent one", agreed: "a b c", lists: "a b: a b c@1; c: silent"},
 		{name: "a node starts elsewhere", agreed: "a b c d", lists: "a: a b c d@1; b c: a b c d; d: starts a b c d@1", want: "a b c d@1"},
-		{name: "a rename", agreed: "a b c", lists: "a b: a b x#3; c: a b c", want: "a b x#3"},
+		{name: "a rename", agreed: "a b c", lists: "a b c: a b x#3", want: "a b x#3"},
+		{name: "a rename against its own list", agreed: "a b c", lists: "a b: a b x#3; c: a b c", wait: time.Hour, pending: "c veto"},
 		{name: "the PID of a stopped node", agreed: "a b c", lists: "a b: a b x#3@1", want: "a b x#3@1"},
 		{name: "the PID of a running node", agreed: "a b c d", lists: "a b c d: a b c x#4@1", pending: "d"},
 		{name: "the same after its wait", agreed: "a b c d", lists: "a b c d: a b c x#4@1", wait: 90 * time.Second, want: "a b c x#4@1"},
 		{name: "the PID of a joined node", agreed: "a b c d", counted: "a b c", lists: "a b c: a b c e x#4@1; d: none", want: "a b c d e", pending: "conflict"},
+		{name: "the address of a stopped node", agreed: "a b c", lists: "a c: a c#2", want: "a c#2"},
+
+		{name: "renumbering does not end the wait", agreed: "a b c d e", lists: "a c d e: a c%2 d%3 e%4", wait: 599 * time.Second, pending: "b"},
+		{name: "nor does a new peer at the end", agreed: "a b c d", lists: "a c d: a c%2 d%3 e%4", wait: 599 * time.Second, pending: "b"},
+		{name: "renumbering after the wait", agreed: "a b c d", lists: "a c d: a c%2 d%3", wait: 10 * time.Minute, want: "a c%2 d%3"},
+		{name: "renumbering keeps the floor", agreed: "a b c", lists: "a c: a c%2", wait: time.Hour, pending: "b floor"},
+		{name: "renumbering that one node lacks", agreed: "a b c d e", lists: "a c e: a c%2 d%3 e%4; d: a b c d e", pending: "b"},
 
 		{name: "a running member waits", agreed: "a b c d", lists: "a b c d: a b c", wait: 89 * time.Second, pending: "d"},
 		{name: "a running member leaves", agreed: "a b c d", lists: "a b c d: a b c", wait: 90 * time.Second, want: "a b c"},

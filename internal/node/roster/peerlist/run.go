@@ -27,6 +27,11 @@ func (r *Reconciler) Run(ctx context.Context) {
 		others.Go(func() { r.fetch(ctx) })
 	}
 
+	var warn <-chan time.Time
+	if r.IsAway() {
+		warn = time.After(cutOffTime)
+	}
+
 	for ctx.Err() == nil {
 		var again <-chan time.Time
 		if !r.follow(ctx) {
@@ -37,6 +42,11 @@ func (r *Reconciler) Run(ctx context.Context) {
 		case <-changed:
 		case <-r.edited:
 		case <-again:
+		case <-warn:
+			if former := r.FormerEntry(); former != nil {
+				r.log.Warn("this node has a new address and dials no member, because its state may be a copy",
+					"former_address", former.Host(), "remedy", "if it has moved, run `"+MoveCommand(former, r.self)+"` on another member")
+			}
 		case <-ctx.Done():
 		}
 	}

@@ -12,6 +12,8 @@ const (
 	refetchPause = 15 * time.Second
 	// newcomerPause is the least time between two requests that unlisted nodes cause.
 	newcomerPause = time.Second
+	// unlistedPause is the time between two counts while an unlisted node keeps asking to be admitted.
+	unlistedPause = 5 * time.Second
 )
 
 // NoteUnlisted records that an unlisted node asks to be admitted. begins is true if the node has
@@ -20,9 +22,16 @@ const (
 func (r *Reconciler) NoteUnlisted(begins bool) {
 	if begins {
 		wakeup.Signal(r.fetchNow)
-		wakeup.Signal(r.recount)
 	} else {
 		wakeup.Signal(r.fetchSoon)
+	}
+
+	// The first count may come before gossip knows the node.
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if begins || time.Since(r.unlisted) >= unlistedPause {
+		r.unlisted = time.Now()
+		wakeup.Signal(r.recount)
 	}
 }
 

@@ -1,0 +1,144 @@
+package peerlist
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// step is a situation that lasts for an hour, and the list that the cluster has afterwards.
+type step struct {
+	commands []string // the lists that commands have set since the last count
+	voters   string
+	lists    string // of the nodes that run; see reportsOf
+	absent   string // peers that are no members
+	want     string
+}
+
+// play begins with a cluster whose first list is agreed, and returns the last facts.
+func play(t *testing.T, f facts, steps ...step) facts {
+	t.Helper()
+	f.last.Counted = entriesOf(f.agreed).hashes()
+	for i, s := range steps {
+		for _, list := range s.commands {
+			f.last, _ = Overrule(f.last, f.agreed, listOf(list))
+			f.agreed = listOf(list)
+		}
+		f.voters, f.reports, f.nonmembers = strings.Fields(s.voters), reportsOf(s.lists), strings.Fields(s.absent)
+		if len(f.voters) > 1 {
+			f.restored = nil
+		}
+
+		f.advance()
+		f.now = f.now.Add(time.Hour)
+		f.advance()
+		if f.advance(); !Same(f.agreed, listOf(s.want)) {
+			t.Fatalf("step %d: %s, metadata %v", i+1, listOf(s.want).Diff(f.agreed), f.agreed.Info)
+		}
+	}
+	return f
+}
+
+func TestOnlyEditsUndoChange(t *testing.T) {
+	const old, edited = "a b c d e", "a b c d"
+	removed := []step{
+		{commands: []string{edited}, voters: "a b c", lists: "a b: a b c d; c d: a b c d e", want: edited},
+		{voters: "b c d", lists: "b: a b c d; c d: a b c d e", want: edited},
+		{voters: "a c d", lists: "a c d: a b c d e", want: edited}, // b had the change when it stopped
+	}
+
+	for name, last := range map[string]step{
+		"one list goes back":  {voters: "a c d", lists: "b: a b c d; a c d: a b c d e", want: edited},
+		"all lists go back":   {voters: "a c d", lists: "a b c d: a b c d e", want: old},
+		"most voters go back": {voters: "a b c", lists: "a b: a b c d e; c: a b c d e; d: a b c d", want: old},
+		"another edit":        {voters: "a c d", lists: "b: a b c d; a: a b c d; c d: a b c d e@1", want: "a b c d e@1"},
+		"the play ends":       {voters: "a c d", lists: "a b c d: a b c d", want: edited},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := play(t, facts{agreed: listOf(old)}, append(slices.Clone(removed), last)...)
+			if name == "the play ends" && len(f.last.Contested)+len(f.last.Commanded) > 0 {
+				t.Errorf("the count keeps %+v", f.last)
+			}
+		})
+	}
+}
+
+// The only voter renames itself, and hands its vote to a node with the old list before it restarts.
+func TestRenamedVoterLosesVote(t *testing.T) {
+	f := play(t, facts{agreed: listOf("a b")}, step{voters: "a", lists: "a: x#1 b; b: a b", want: "x#1 b"})
+	f.renamed, f.voters, f.reports = map[string]string{"a": "x"}, []string{"b"}, reportsOf("b: a b")
+	for range 2 {
+		f.now = f.now.Add(time.Hour)
+		if d := f.advance(); !Same(d.list, listOf("x#1 b")) || len(d.pending.Leaving) > 0 {
+			t.Fatalf("%s; %v leave", listOf("x#1 b").Diff(d.list), d.pending.Leaving)
+		}
+	}
+}
+
+// A node that one voter has backed stays when that voter loses its vote.
+func TestClaimOutlastsVote(t *testing.T) {
+	play(t, facts{agreed: listOf("a b c d")},
+		step{voters: "a b c", lists: "a: a b c d e; b c d: a b c d; e: new a b c d e", want: "a b c d e"},
+		step{voters: "b c d", lists: "a: a b c d e; b c d: a b c d", want: "a b c d e"},
+		step{voters: "b c d", lists: "a b c d: a b c d", want: "a b c d"},
+	)
+}
+
+func TestLateCountKeepsCommand(t *testing.T) {
+	for name, steps := range map[string][]step{
+		"two commands between counts": {
+			{commands: []string{"a b c d", "a b c"}, voters: "a b c", lists: "a b c: a b c d", want: "a b c"},
+			{voters: "a b c", lists: "a b c: a b c", want: "a b c"},
+			{voters: "a b c", lists: "a b c: a b c d", absent: "d", want: "a b c d"},
+		},
+		"a voter was down": {
+			{commands: []string{"a b c d@2"}, voters: "a b c", lists: "a: a b c d@1; c: a b c", want: "a b c d@2"},
+			{voters: "a b c", lists: "a b: a b c d@1; c: a b c", want: "a b c d@2"},
+			{voters: "a b c", lists: "a b c: a b c d@3", want: "a b c d@3"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) { play(t, facts{agreed: listOf("a b c")}, steps...) })
+	}
+}
+
+func TestRestoreWithOtherList(t *testing.T) {
+	const restored = "a b c"
+	for name, steps := range map[string][]step{
+		"it lacks a node that starts later": {
+			{voters: "a", lists: "a: a b", absent: "b c", want: "a b"},
+			{voters: "a", lists: "a b: a b; c: new a b c", want: restored},
+			{voters: "a b c", lists: "a b: a b; c: a b c", want: restored},
+		},
+		"it lacks nodes that run": {
+			{voters: "a", lists: "a: a; b: behind a b c; c: none", absent: "b c", want: restored},
+		},
+		"it has a former address": {
+			{voters: "a", lists: "a: a b c@1", absent: "b c", want: "a b c@1"},
+			{voters: "a", lists: "a: a b c@1; c: starts a b c", absent: "b", want: restored},
+		},
+		"it has a former machine": {
+			{voters: "a", lists: "a: a b z#3@1", absent: "b c", want: "a b z#3@1"},
+			{voters: "a", lists: "a: a b z#3@1; c: new a b c", absent: "b z", want: restored},
+		},
+		"most voters correct it": {
+			{voters: "a", lists: "a: a b c z", absent: "b c", want: "a b c z"},
+			{voters: "a b c", lists: "a: a b c z; b c: a b c", absent: "z", want: restored},
+		},
+		"it has new machines": {
+			{voters: "a", lists: "a: a x y", absent: "b c", want: "a x y"},
+			{voters: "a x y", lists: "a x y: a x y; b: new b c", want: "a x y"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) { play(t, facts{agreed: listOf(restored), restored: listOf(restored)}, steps...) })
+	}
+}
+
+func TestMoveCommand(t *testing.T) {
+	from, to := listOf("a").Peers[0], listOf("x#1@1").Peers[0]
+	to.Zone, to.ControlPort = "west", 7100
+	const want = "kith peers replace a x --pid 1 --ip 10.0.1.1 --port 6000 --control-port 7100 --zone west"
+	if got := MoveCommand(from, to); got != want {
+		t.Errorf("got %q", got)
+	}
+}
