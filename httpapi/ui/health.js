@@ -58,11 +58,20 @@ function firstClause(cause) {
 	return clause.slice(0, maxClause).join("") + (clause.length > maxClause ? " …" : "");
 }
 
+const isOddList = ({ code }) => code === "peers-list-differs";
+
+/** blames reports whether a finding is about a node. An odd list is not the fault of the nodes that it lacks. */
+const blames = (finding, node) => (isOddList(finding) ? finding.subject === node : mentions(finding.text, node));
+
 /** headline sums up the findings, of which those of the agent's own node matter most. */
 function headline(found, { status, nodes, unconfirmed }) {
 	const own = (code) => status.findings?.some((finding) => finding.code === code);
 	const down = nodes.filter(isDown).map((node) => node.name);
 	const are = [...few(down), down.length === 1 ? " is down" : " are down"];
+	const disagreement = found.find(({ code }) => code === "peers-lists-disagree");
+	if (disagreement) {
+		return ["The cluster cannot form: ", firstClause(disagreement.cause)];
+	}
 	if (own("cluster-incomplete")) {
 		return down.length ? ["The cluster waits for ", ...few(down), " to start"] : ["The cluster is starting"];
 	}
@@ -86,10 +95,10 @@ function headline(found, { status, nodes, unconfirmed }) {
 	if (problems.length && problems.every(({ about }) => about === "shards")) {
 		return ["The cluster works, but ", firstClause(problems[0].cause)];
 	}
-	if (found.every(({ code }) => code === "program-busy")) {
+	if (found.every(({ code }) => code === "program-busy") || found.length === 1 && isOddList(found[0])) {
 		return ["The cluster works, but ", firstClause(found[0].cause)];
 	}
-	const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
+	const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => blames(finding, each)));
 	const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];
 	return [failing ? "Writes may fail: " : "The cluster works, but ", ...who, " attention"];
 }

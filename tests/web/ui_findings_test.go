@@ -84,3 +84,25 @@ func checkRawError(page *tab) {
 	page.await(fmt.Sprintf(`window.headline === %q`, "The cluster works, but "+clause))
 	page.await(`window.commands === "kith status,ss -l"`)
 }
+
+// TestPageBlamesOddList: the headline is about the machine with the odd list, not the node that it lacks.
+func TestPageBlamesOddList(t *testing.T) {
+	long.Test(t)
+	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
+	page := open(t, startBrowser(t), serve(t, node).url+"/ui#token="+readToken)
+	page.awaitText("#verdict", "The node is healthy")
+
+	const cause = "charlie's peers list lacks bravo"
+	const odd = `{code: "peers-list-differs", level: "warning", subject: "charlie", cause, text: cause}`
+	for findings, want := range map[string]string{
+		`{code: "cluster-incomplete", level: "problem"}, {code: "peers-lists-disagree", level: "problem", cause}`: "The cluster cannot form: " + cause,
+		odd:              "The cluster works, but " + cause,
+		odd + ", " + odd: "The cluster works, but charlie needs attention",
+	} {
+		page.await(fmt.Sprintf(`(Promise.all([import("/ui/dom.js"), import("/ui/health.js")]).then(([dom, health]) => {
+			const cause = %q, nodes = ["alpha", "bravo", "charlie"].map((name) => ({name}));
+			window.headline = dom.el("p", {}, health.verdict({status: {consensus: {}, findings: [%s]}, nodes}).text).textContent;
+		}), true)`, cause, findings))
+		page.await(fmt.Sprintf(`window.headline === %q`, want))
+	}
+}
