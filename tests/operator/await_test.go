@@ -97,7 +97,14 @@ func (o *operator) try(limit time.Duration, attempt func() error) error {
 
 // await fails the test unless attempt succeeds in time.
 func (o *operator) await(what string, attempt func() error) {
-	if err := o.try(patience, attempt); err != nil {
+	began := time.Now()
+	err := o.try(patience, func() error {
+		if time.Since(began) >= replayAfter {
+			o.repairPlay()
+		}
+		return attempt()
+	})
+	if err != nil {
 		o.t.Fatalf("unavailable: waited %v until %s: %v", patience, what, err)
 	}
 }
@@ -171,7 +178,7 @@ func (o *operator) settle() {
 		return o.compareReplicas(o.machines)
 	})
 
-	o.formed, o.commanded = true, nil
+	o.formed, o.commanded, o.played = true, nil, nil
 	o.settleObservers()
 	o.journal.step("settled: machines %v, voters %v, list %v", o.machines, o.voters, names(o.list))
 }

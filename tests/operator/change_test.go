@@ -353,8 +353,10 @@ func (o *operator) renameOrMove() bool {
 		if m.original != nil {
 			m.original = e.of(m.original)
 		}
-		if o.dice.oneIn(2) || o.mayLackVote() {
-			o.deploy(e.of(o.intended()))
+		if o.dice.oneIn(2) {
+			o.deploy(e, e.of(o.intended()))
+		} else if len(o.machines) > len(o.voters) { // it may return without a vote
+			o.played, o.playFailed = append(o.played, e), true
 		}
 	}
 
@@ -384,6 +386,7 @@ func (o *operator) moveAll() bool {
 			m.original = all.of(o.list)
 			o.writeFile(m, m.original)
 		}
+		o.playFailed = false
 	}
 
 	o.disturb()

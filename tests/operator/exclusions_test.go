@@ -1,10 +1,15 @@
 package operator_test
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/peers"
 )
 
 // This file has every situation that the test avoids. Each is a limit of a promise in the manual. If a
@@ -109,61 +114,111 @@ func (o *operator) joinByService() {
 	}
 }
 
-// isCounted reports whether the leader has had time to count the files that followed the last command
-// about these entries.
+// isCounted reports whether the leader has counted the files that followed the last command about these
+// entries.
 //
-// Exclusion 6: lists that change and change back between two counts have not changed.
+// Exclusion 6: lists that change and change back between two counts have not changed. So files do not take
+// back a command until the count has it.
 func (o *operator) isCounted(e listEdit) bool {
-	return !slices.ContainsFunc(e.names(), func(name string) bool { return slices.Contains(o.commanded, name) })
-}
-
-// filesKeep reports whether at least half of the remaining voters have an entry in their files. No
-// majority then omits that entry.
-//
-// Exclusion 7: the cluster follows outdated files if they become the majority. That costs no running
-// node its place, but the operator must correct the files, and remove the entries that have returned.
-// A former name can return, too.
-func (o *operator) filesKeep(name string) bool {
-	_, status := o.leader()
-	if status == nil {
-		return false
+	commanded := slices.DeleteFunc(e.names(), func(name string) bool { return !slices.Contains(o.commanded, name) })
+	leader, _ := o.leader()
+	if len(commanded) == 0 || leader == nil {
+		return len(commanded) == 0
 	}
 
-	seats, listing := 0, 0
-	for _, m := range o.withFiles(o.machines) {
-		if slices.ContainsFunc(status.Members, func(s kith.ConsensusMember) bool { return s.Name == m.name && s.Voter }) {
-			if seats++; entry(m.readFile(), name) != nil {
-				listing++
-			}
+	var count state.ListCount
+	err := o.ask(leader, func(ctx context.Context, node *kith.Node) error {
+		stored, err := node.KV().Get(ctx, state.ListPrefix+"count")
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(stored.Value, &count)
+	})
+	return err == nil && len(count.Commanded) == 0 && !slices.ContainsFunc(commanded, func(name string) bool {
+		return (count.Counted[name] != "") != (entry(o.list, name) != nil)
+	})
+}
+
+// loseLists notes the removals that no machine's file has any more.
+//
+// Exclusion 7: outdated files can undo a removal or a rename if no member that has had it remains, or if the
+// files that had it go back. The operator then corrects the files, and repeats the removal.
+func (o *operator) loseLists() {
+	for _, name := range o.removed {
+		if !slices.ContainsFunc(o.withFiles(o.machines), func(m *machine) bool { return entry(m.readFile(), name) == nil }) {
+			o.mayReturn[name] = true
 		}
 	}
-	return listing > 0 && 2*listing >= seats
 }
 
-// mayDeployTo reports whether a new list on these machines alone takes effect within the operator's
-// patience.
+// writeOldFile gives a machine a file of an earlier day, or none.
 //
-// Exclusion 8: a change needs the lists of most voters, and a lost voter keeps its seat until
-// ReplaceAfter has passed.
-func (o *operator) mayDeployTo(machines []*machine) bool {
-	voters := o.withFiles(o.voters)
-	outdated := without(voters, machines...)
-	return o.replaceAfter != kith.DefaultReplaceAfter || 2*len(outdated) < len(voters)
+// Part of exclusion 7: that is an edit like any other.
+func (o *operator) writeOldFile(m *machine, list *peers.Peers) {
+	o.writeFile(m, list)
+	o.loseLists()
+	for _, name := range names(list) {
+		o.mayReturn[name] = true
+	}
 }
 
-// mayLackVote reports whether a machine that stops may be a spare one when it returns.
-//
-// Part of exclusion 8: a node with a new name or address needs its entry in one voter's list.
-func (o *operator) mayLackVote() bool { return len(o.machines) > len(o.voters) }
+// filesKeep reports whether at least half of the remaining voters have an entry in their files.
+func (o *operator) filesKeep(name string) bool {
+	voters, _ := o.votersWithFiles()
+	listing := slices.DeleteFunc(slices.Clone(voters), func(m *machine) bool { return entry(m.readFile(), name) == nil })
+	return len(listing) > 0 && 2*len(listing) >= len(voters)
+}
 
-// updateListOfFirst gives the machine that starts a cluster again the current list, if a machine
-// without Join is missing from its file.
+// votersWithFiles returns the machines that vote and have a file, and how many voters are not in service.
+func (o *operator) votersWithFiles() (voters []*machine, lost int) {
+	_, status := o.leader()
+	if status == nil {
+		return nil, 0
+	}
+
+	for _, member := range status.Members {
+		switch i := slices.IndexFunc(o.machines, func(m *machine) bool { return m.name == member.Name }); {
+		case !member.Voter:
+		case i < 0:
+			lost++
+		case o.machines[i].readFile() != nil:
+			voters = append(voters, o.machines[i])
+		}
+	}
+	return voters, lost
+}
+
+// lacksMajority reports whether an edit is in the files of at most half of the voters.
 //
-// Part of exclusion 8: that machine is the only voter, so its list alone is the majority.
-func (o *operator) updateListOfFirst(first *machine) {
+// Exclusion 8: such an edit need not apply, so the operator runs the play again. A lost voter keeps its seat
+// until ReplaceAfter has passed.
+func (o *operator) lacksMajority(e listEdit) bool {
+	voters, lost := o.votersWithFiles()
+	edited := slices.DeleteFunc(slices.Clone(voters), func(m *machine) bool { return !e.sameEntries(m.readFile(), e.of(m.readFile())) })
+	return 2*len(edited) <= len(voters)+lost
+}
+
+// updateListOfFirst gives the machine that starts a cluster again the current list, if neither its file nor
+// the restored list has a machine without Join.
+//
+// Part of exclusion 8: the only voter knows nothing of that machine. And part of exclusion 7: its file and a
+// backup can bring removed entries back.
+func (o *operator) updateListOfFirst(first *machine, restored []*statepb.Peer) {
 	file := first.readFile()
-	missing := func(m *machine) bool { return m.join == "" && entry(file, m.name) == nil }
-	if o.server == nil && file != nil && slices.ContainsFunc(o.machines, missing) {
+	known := file.Sorted()
+	for _, stored := range restored {
+		p := new(peers.Peer)
+		o.must(json.Unmarshal(stored.GetEntry(), p))
+		known = append(known, p)
+	}
+	for _, name := range o.removed {
+		o.mayReturn[name] = true
+	}
+
+	unknown := func(m *machine) bool {
+		return m.join == "" && !slices.ContainsFunc(known, func(p *peers.Peer) bool { return p.Name == m.name && p.ControlEndpoint() == m.controlAddr() })
+	}
+	if o.server == nil && file != nil && slices.ContainsFunc(o.machines, unknown) {
 		o.journal.step("copy the list %v to %s", names(o.list), first)
 		o.writeFile(first, o.list)
 	}

@@ -110,21 +110,6 @@ func (o *operator) writeFile(m *machine, list *peers.Peers) {
 	o.must(os.Rename(m.file+".new", m.file))
 }
 
-// deploy copies a list to the machines that have a file. One of three or more may be forgotten.
-func (o *operator) deploy(list *peers.Peers) {
-	machines := o.withFiles(o.machines)
-	if len(o.withFiles(o.voters)) >= 3 && o.dice.oneIn(2) {
-		if rest := without(machines, pick(o.dice, machines)); o.mayDeployTo(rest) {
-			machines = rest
-		}
-	}
-
-	o.journal.step("copy the list %v to %v", names(list), machines)
-	for _, m := range machines {
-		o.swapFile(m, list)
-	}
-}
-
 func (o *operator) withFiles(machines []*machine) []*machine {
 	return slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return m.readFile() == nil })
 }
@@ -162,7 +147,7 @@ func (o *operator) edit(e listEdit) *peers.Peers {
 
 	if o.filesSuffice(e) && !o.dice.oneIn(3) {
 		list := e.of(o.intended())
-		o.deploy(list)
+		o.deploy(e, list)
 		return list
 	}
 
@@ -171,7 +156,7 @@ func (o *operator) edit(e listEdit) *peers.Peers {
 	o.await("EditPeers succeeds", func() error { return o.editPeers(e) })
 	list := e.of(o.intended())
 	if !o.dice.oneIn(3) {
-		o.deploy(list)
+		o.deploy(e, list)
 	}
 	return list
 }
@@ -264,6 +249,11 @@ func (o *operator) readList() error {
 		return fmt.Errorf("%s knows no agreed list", leader)
 	}
 	o.list = agreed.Clone()
+	for _, name := range without(o.removed, o.gone...) {
+		if entry(o.list, name) == nil {
+			o.gone = append(o.gone, name)
+		}
+	}
 	return nil
 }
 
@@ -301,8 +291,8 @@ func (o *operator) checkList() error {
 
 // removeAgain corrects the files and repeats a removal, if outdated files have undone it.
 func (o *operator) removeAgain(name string) {
-	if entry(o.list, name) != nil && o.filesKeep(name) {
-		o.deploy(o.intended())
+	if entry(o.list, name) != nil && o.mayReturn[name] && o.filesKeep(name) {
+		o.playAgain()
 		o.journal.step("remove %s again: %v", name, o.editPeers(listEdit{remove: []string{name}}))
 	}
 }
@@ -310,10 +300,11 @@ func (o *operator) removeAgain(name string) {
 // renameAgain corrects the files, if outdated ones have given m its former name.
 func (o *operator) renameAgain(m *machine) {
 	for _, name := range o.removed {
-		if former := entry(o.list, name); former != nil && former.ControlEndpoint() == m.controlAddr() && o.filesKeep(name) {
+		if former := entry(o.list, name); former != nil && former.ControlEndpoint() == m.controlAddr() && o.mayReturn[name] && o.filesKeep(name) {
 			renamed := former.Clone()
 			renamed.Name = m.name
-			o.deploy(listEdit{put: []*peers.Peer{renamed}}.of(o.intended()))
+			o.played = append(o.played, listEdit{put: []*peers.Peer{renamed}})
+			o.playAgain()
 		}
 	}
 }

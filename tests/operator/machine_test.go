@@ -306,6 +306,7 @@ func (o *operator) stopAll() {
 // switchOff takes a stopped machine out of service for good.
 func (o *operator) switchOff(m *machine) {
 	o.machines = without(o.machines, m)
+	o.loseLists()
 	m.join = "" // a start with Join would add it again
 	if o.dice.oneIn(2) {
 		o.network.Host(m.addr).PowerOff()

@@ -160,8 +160,13 @@ type operator struct {
 	list      *peers.Peers // the agreed list, when the operator last saw it
 	removed   []string     // names that must not be in that list
 	commanded []string     // entries that commands have changed since the cluster last settled
+	gone      []string     // those of removed that the list has been seen without
 	voters    []*machine   // when the cluster last settled
 	backup    *backup      // the latest one, or nil
+
+	played     []listEdit      // the edits that plays have carried since the cluster last settled
+	playFailed bool            // the last play has missed machines
+	mayReturn  map[string]bool // see loseLists
 }
 
 func newOperator(t *testing.T, s setup, dir string, server *listServer) *operator {
@@ -172,6 +177,8 @@ func newOperator(t *testing.T, s setup, dir string, server *listServer) *operato
 		network: memnet.New(s.seed),
 		server:  server,
 		journal: newJournal(),
+
+		mayReturn: make(map[string]bool),
 	}
 	if s.encrypted {
 		o.key = kith.NewKey()
@@ -254,6 +261,7 @@ func (o *operator) run() {
 		o.begin(attempt, p.name)
 		if p.run(o) {
 			o.settle()
+			o.afterFailedPlay()
 			o.copyDisk()
 			done++
 		}

@@ -50,10 +50,10 @@ func (o *operator) restore() bool {
 	o.stopAll()
 
 	first := pick(o.dice, o.machines)
-	o.journal.step("restore the backup on %s, with the list %v", first, names(o.list))
-	if o.server == nil {
+	if o.server == nil && (first.readFile() == nil || o.dice.oneIn(2)) {
 		o.writeFile(first, o.list)
 	}
+	o.journal.step("restore the backup on %s, with the list %v", first, names(first.readFile()))
 
 	b, err := recovery.Open(bytes.NewReader(o.backup.data), int64(len(o.backup.data)))
 	o.must(err)
@@ -155,7 +155,7 @@ func (o *operator) startCluster(first *machine, dir *recovery.Directory, receipt
 	for _, m := range others {
 		o.wipe(m, []*machine{first})
 	}
-	o.updateListOfFirst(first)
+	o.updateListOfFirst(first, dir.State.Cluster().GetPeers())
 	o.start(first)
 	for _, m := range overlooked {
 		if m.join != "" {

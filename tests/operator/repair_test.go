@@ -46,7 +46,7 @@ func (o *operator) wipe(m *machine, contacts []*machine) {
 
 // reinstall is wipe, and also puts the original file back.
 func (o *operator) reinstall(m *machine, contacts []*machine) {
-	o.writeFile(m, m.original)
+	o.writeOldFile(m, m.original)
 	o.wipe(m, contacts)
 }
 
@@ -133,7 +133,7 @@ func (o *operator) rollBack() bool {
 	o.prepareRollBack(others)
 
 	o.journal.step("roll %s back to %.3f", m, m.copy.at.Seconds())
-	o.writeFile(m, m.copy.file)
+	o.writeOldFile(m, m.copy.file)
 	m.disk, m.copy = m.copy.disk, nil
 	m.disk.Crash(o.faultDice.Rand)
 	o.start(m)

@@ -114,7 +114,7 @@ func (o *operator) oldFileAtBoot() bool {
 	check := o.expectNoLoss(m)
 	o.stop(m)
 	o.journal.step("%s boots with the list %v", m, names(m.original))
-	o.writeFile(m, m.original)
+	o.writeOldFile(m, m.original)
 	o.disturb(m)
 	o.start(m)
 

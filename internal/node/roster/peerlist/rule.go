@@ -234,7 +234,7 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 			if settled {
 				r.record(name, e)
 			}
-		case outdated:
+		case outdated: // the nodes report their lists as outdated
 		case e.hash == "" && isPeer(name):
 			omitted, r.concerned = append(omitted, name), append(r.concerned, name)
 		case moves && r.objects(name, e):
@@ -405,10 +405,13 @@ func (r *ruling) replaces(p, omitted *peers.Peer) bool {
 
 // setList replaces the cluster's list, and notes the members that this renames.
 func (r *ruling) setList(next entries) {
-	if diff := r.listed.list().Diff(next.list()); len(diff.Added) > 0 {
-		for _, old := range diff.Removed {
-			if i := slices.IndexFunc(diff.Added, func(p *peers.Peer) bool { return renames(old, p) }); i >= 0 {
-				r.renamed[old.Name] = diff.Added[i].Name
+	for former, old := range r.listed {
+		if old.peer == nil || next[former].peer != nil {
+			continue
+		}
+		for name, e := range next {
+			if e.peer != nil && r.listed[name].peer == nil && renames(old.peer, e.peer) {
+				r.renamed[former] = name
 			}
 		}
 	}

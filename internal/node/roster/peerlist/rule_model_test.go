@@ -66,7 +66,9 @@ func TestModelOneWrongList(t *testing.T) {
 // A command lasts while the lists stay as they are.
 func TestModelKeepsCommands(t *testing.T) {
 	forSeeds(t, func(m *model) {
-		m.command(m.edited(m.agreed))
+		if m.command(m.edited(m.agreed)); m.rand.IntN(2) == 0 {
+			m.last.Commanded = nil // a join leaves no note
+		}
 		if m.run(15*time.Minute) > 0 {
 			m.t.Fatal("the lists have undone the command")
 		}
