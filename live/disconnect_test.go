@@ -226,6 +226,35 @@ func TestReturningMemberReloads(t *testing.T) {
 	}
 }
 
+// A replica that has just started reads an old Disconnect from the history. That does not make it recent.
+func TestReturningMemberReloadsAfterADeploy(t *testing.T) {
+	ann := session{timed: true}
+	runSite(t, ann.site(), func(s *site) {
+		b := newTab()
+		var open sync.WaitGroup
+		open.Go(func() { s.visit(b, "bravo", time.Minute) })
+		time.Sleep(time.Second)
+		ann.signOut(s)
+		open.Wait()
+
+		time.Sleep(time.Minute)
+		ann.ended.Store(false)
+		recent := s.visited()
+		s.publish("alpha", "news", "welcome")
+
+		s.kill("bravo")
+		s.restart("bravo")
+		s.must(s.Node("bravo").Ready(s.ctx))
+		time.Sleep(time.Second)
+
+		for earlier, want := range map[*tab]string{b: reload, recent: "welcome"} {
+			later := copyTab(earlier)
+			s.visit(later, "bravo", time.Second)
+			s.expect(later, want)
+		}
+	})
+}
+
 // A Disconnect that a tab has passed does not count against its later reconnects.
 func TestPassedDisconnectCausesNoReload(t *testing.T) {
 	ann := session{timed: true}

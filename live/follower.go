@@ -122,7 +122,12 @@ func (w *follower) apply(c kv.Change) {
 		if w.ring == nil {
 			w.ring = newRing(w.cluster, c.Previous, w.unseenDisconnect)
 		}
-		w.ring.add(newEntries(c.Revision, records))
+
+		entries := newEntries(c.Revision, records)
+		for _, e := range entries {
+			e.replayed = !isNew
+		}
+		w.ring.add(entries)
 	}
 
 	w.revision = c.Revision

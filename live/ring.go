@@ -28,6 +28,9 @@ type entry struct {
 	topics  []string
 	frame   []byte // see newFrame; nil for a Disconnect
 	arrived time.Time
+
+	// replayed means that the entry comes from the history, so it may be much older than its arrival.
+	replayed bool
 }
 
 // newEntries returns the entries for the records of one write.
