@@ -46,6 +46,10 @@ func runReplica(dir, name, member string) error {
 	if err != nil {
 		return err
 	}
+	token, err := os.ReadFile(dir + "/token")
+	if err != nil {
+		return err
+	}
 	config := kith.Config{
 		Name: name, PeersPath: dir + "/peers.json", Dir: dir + "/" + name, Key: strings.TrimSpace(string(key)),
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
@@ -64,7 +68,7 @@ func runReplica(dir, name, member string) error {
 	if err != nil {
 		return err
 	}
-	go httpapi.Serve(ctx, ln, httpapi.New(node, httpapi.Options{}))
+	go httpapi.Serve(ctx, ln, httpapi.New(node, httpapi.Options{Token: string(token)}))
 	sub, err := node.Subscribe(news)
 	if err != nil {
 		return err
