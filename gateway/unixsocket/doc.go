@@ -55,4 +55,6 @@
 // and the HTTP entry serves everyone but web pages. It sends responses to any URL that a client names, so let only
 // trusted clients reach it. Only Linux tells which user calls over HTTP: elsewhere, a node with a cluster key needs Open
 // for that. Directories that belong to another user are not used.
+//
+// A provider creates the sockets of its own tasks, so its umask decides who can call them directly.
 package unixsocket
