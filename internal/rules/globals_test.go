@@ -12,7 +12,7 @@ import (
 
 // constant lists functions whose results are never modified, so that package-level variables may
 // hold them.
-var constant = []string{"errors.New", "fmt.Errorf", "regexp.MustCompile", "strings.NewReplacer", "time.Date"}
+var constant = []string{"errors.New", "fmt.Errorf", "regexp.MustCompile", "strings.NewReplacer", "time.Date", "json.JoinOptions"}
 
 // testHooks lists variables that only tests change.
 var testHooks = []string{
@@ -20,6 +20,7 @@ var testHooks = []string{
 	"internal/mutation/on.go: active",       // in builds with deliberate bugs only
 	"ratelimit/unknown_proxy.go: proxyMark", // random, and never changed
 	"httpapi/openapi.go: openAPI",           // embedded
+	"internal/base/lossless/plan.go: plans", // a cache of facts about types
 }
 
 // mutableGlobals returns the package-level variables of file that can hold state: all but error

@@ -1,0 +1,62 @@
+package lossless_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/base/lossless"
+	"github.com/kith-go/kith/internal/testutil/drawn"
+)
+
+// item has about 100 bytes of JSON.
+type item[T any] struct {
+	ID, Customer string
+	Count        int
+	Part         T `json:",omitempty"`
+}
+
+func newItem[T any](i int, part T) item[T] {
+	return item[T]{fmt.Sprintf("order-%010d", i), "a customer with a name of a usual length", i, part}
+}
+
+func listOf[T any](part func() T) func(int) []item[T] {
+	return func(n int) (all []item[T]) {
+		for i := range n {
+			all = append(all, newItem(i, part()))
+		}
+		return all
+	}
+}
+
+// BenchmarkEncode compares the check of a key and of a state with encoding alone.
+func BenchmarkEncode(b *testing.B) {
+	benchmark(b, "plain", listOf(func() int { return 1 }))
+	benchmark(b, "times", listOf(func() time.Time { return time.Now().UTC() }))
+	benchmark(b, "local-times", listOf(func() time.Time { return time.Now().In(time.FixedZone("", 3600)) }))
+	benchmark(b, "pointers", listOf(func() *Extra { return &Extra{1} }))
+	benchmark(b, "maps", listOf(func() map[string]int { return map[string]int{"a": 1} }))
+	benchmark(b, "empty-maps", listOf(func() map[string]int { return map[string]int{} }))
+	benchmark(b, "decoders", listOf(func() drawn.Stock { return 1 }))
+	benchmark(b, "interfaces", listOf(func() any { return 1 }))
+}
+
+func benchmark[T any](b *testing.B, name string, build func(items int) T) {
+	for _, items := range []int{1, 100, 10_000} {
+		value := build(items)
+		run := func(kind string, encode func() error) {
+			b.Run(fmt.Sprintf("%s/%d/%s", name, 100*items, kind), func(b *testing.B) {
+				for b.Loop() {
+					if err := encode(); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+
+		run("json", func() error { _, err := json.Marshal(value); return err })
+		run("key", func() error { _, err := lossless.Encode(0, "value", &value); return err })
+		run("state", func() error { _, err := lossless.EncodeState(&value); return err })
+	}
+}
