@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kith-go/kith/internal/base/lossless"
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
@@ -30,6 +31,9 @@ type RequestFunc func(ctx context.Context, peer, subject string, body []byte, op
 // An empty body is the zero Request. Unknown fields are ignored, so that callers can be upgraded
 // first. A body that cannot be decoded is refused with the code [CodeBadRequest]. Errors of fn reach
 // the caller like the errors of any [Handler]. fn finds the caller and the headers with [MessageOf].
+//
+// A reply that JSON would change, by the rule of kv.JSON, is an error too. Its outcome is done, because
+// fn has run.
 func TypedHandler[Request, Reply any](fn func(context.Context, Request) (Reply, error)) Handler {
 	if fn == nil {
 		return nil // Handle rejects it
@@ -46,11 +50,11 @@ func TypedHandler[Request, Reply any](fn func(context.Context, Request) (Reply, 
 			return Message{}, err
 		}
 
-		body, err := json.Marshal(reply)
+		body, err := lossless.Encode(lossless.Sent, "reply", &reply)
 		if err != nil {
 			return Message{}, fmt.Errorf("the reply cannot be encoded: %w", err)
 		}
-		return Message{Body: body}, nil
+		return Message{Body: body.Data}, nil
 	}
 }
 
@@ -65,7 +69,8 @@ func MessageOf(ctx context.Context) Message {
 }
 
 // TypedCall encodes request as JSON, sends it with call, and decodes the reply. An empty reply is
-// the zero Reply. In strings, JSON replaces bytes that are not UTF-8 by U+FFFD: use []byte for them.
+// the zero Reply. A request that JSON would change, by the rule of kv.JSON, is not sent. It may have
+// parts that only the handler's type can decode.
 //
 //	sum, err := transport.TypedCall[int](ctx, node.Call, "sum", []int{1, 2})
 //
@@ -88,13 +93,13 @@ func TypedRequest[Reply, Request any](ctx context.Context, send RequestFunc, pee
 // exchangeJSON sends an encoded request and decodes its reply. op and name are for errors.
 func exchangeJSON[Reply, Request any](op, name string, request Request, send func([]byte) (Message, error)) (Reply, error) {
 	var none Reply
-	body, err := json.Marshal(request)
+	body, err := lossless.Encode(lossless.Sent, "request", &request)
 	if err != nil {
 		err = fmt.Errorf("%w: the request cannot be encoded: %w", ErrEncoding, err)
 		return none, &outcome.Error{Op: op, Name: name, Outcome: outcome.NotDone, Err: err}
 	}
 
-	m, err := send(body)
+	m, err := send(body.Data)
 	if err != nil {
 		return none, err
 	}
