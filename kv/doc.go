@@ -62,7 +62,7 @@
 //		}
 //	}
 //
-// [View.Follow] does this for one typed value, such as a configuration.
+// [View.FollowAll] does this for typed values, and [View.Follow] for one, such as a configuration.
 //
 // # Keys that disappear
 //

@@ -3,18 +3,18 @@ package kv
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
-	"sync"
 	"sync/atomic"
-
-	"github.com/kith-go/kith/internal/raft/replica"
 )
 
 // FollowOptions are the options of [View.Follow]. All are optional. The functions are called one at
 // a time, and later changes wait for them. They must not call [Live.Close].
 type FollowOptions[T any] struct {
-	// Default is the value while the key does not exist. It is not validated.
+	// Default is the value while the key does not exist. It is not validated then.
+	//
+	// With the codec [JSON], it also has each field of a struct that the stored value omits. A stored
+	// map or slice replaces its default whole, and so does a type that encodes and decodes itself. An
+	// omitted field with omitempty or omitzero stays zero, unless it is a pointer, because that is how
+	// its zero is stored. If its default is not zero, the node's status has a notice.
 	Default T
 	// StartWithDefault makes Follow succeed although the first value is rejected. Default is then
 	// the value until the key is corrected. Set it if running with the defaults is better than not
@@ -34,13 +34,11 @@ type FollowOptions[T any] struct {
 // Live holds the value of a key, and keeps it up to date. [View.Follow] returns a Live. It is safe
 // for concurrent use.
 type Live[T any] struct {
-	view    *View[T]
+	follower[T]
 	name    string // with the prefix
 	options FollowOptions[T]
 
-	state   atomic.Pointer[liveState[T]] // nil only within Follow
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	state atomic.Pointer[liveState[T]] // nil only within Follow
 }
 
 // liveState is never modified.
@@ -48,33 +46,35 @@ type liveState[T any] struct {
 	value    T
 	revision Revision // the revision of value
 	seen     Revision // the key's latest revision, whose value may have been rejected
+	notices  []string // about value
 	err      error
 }
 
 // Follow reads the key and keeps its value current in the background, until [Live.Close] is called
 // or the node ends. It is meant for configuration: a value that cannot be decoded, or that Validate
 // rejects, does not replace the last good value. While the key has such a value, the node's status
-// shows a problem with the text of the error.
+// shows a problem with the text of the error, which the node also logs. A field that T does not know
+// is only a notice, because a roll-out may write it before all replicas read it.
 //
 // Follow blocks and fails as Get does; ctx bounds only the first read. A missing key is not an
 // error. If the first value is rejected, the error contains a *DecodeError, unless StartWithDefault
 // is set.
 func (v *View[T]) Follow(ctx context.Context, key string, options FollowOptions[T]) (*Live[T], error) {
-	l := &Live[T]{view: v, name: v.prefix + key, options: options}
+	l := &Live[T]{view: v, onError: options.OnError, name: v.prefix + key, options: options}
 	first, err := v.store.Get(ctx, l.name)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, err
 	}
+
+	forget := v.store.defaults.Add(l.name, options.Default)
 	if err := l.start(first); err != nil {
+		forget()
 		return nil, err
 	}
 
-	following, stop := context.WithCancel(context.WithoutCancel(ctx))
-	l.stop = stop
-	remove := replica.AddProblems(v.store.replica, l.problems)
-	l.running.Go(func() {
-		defer remove()
-		l.follow(following)
+	l.run(ctx, l.problems, l.notices, func(ctx context.Context) {
+		defer forget()
+		l.follow(ctx)
 	})
 	return l, nil
 }
@@ -88,28 +88,17 @@ func (l *Live[T]) start(first Entry) error {
 	}
 
 	l.publish(&liveState[T]{value: l.options.Default, seen: first.Revision, err: err})
-	if l.options.OnError != nil {
-		l.options.OnError(err)
-	}
+	l.report(err)
 	return nil
 }
 
 // problems describes the key's value for the node's status, if it is rejected.
 func (l *Live[T]) problems() []string {
 	s := l.state.Load()
-	bad, ok := errors.AsType[*DecodeError](s.err)
-	if !ok {
-		return nil
-	}
-
-	instead := "its default"
-	if s.revision != 0 {
-		instead = fmt.Sprint("the value of revision ", s.revision)
-	}
-	reason := strings.Join(strings.Fields(bad.Err.Error()), " ") // on one line
-	return []string{fmt.Sprintf("the program rejects the value of the key %q at revision %d, and uses %s: %.300s; correct or delete the key",
-		l.name, bad.Revision, instead, reason)}
+	return l.problem(s.err, s.revision, "its default")
 }
+
+func (l *Live[T]) notices() []string { return l.state.Load().notices }
 
 // Get returns the last good value. It does not block. On a node that is cut off, the value can be
 // old. All callers share it, so do not modify the maps, slices and pointers in it.
@@ -124,10 +113,7 @@ func (l *Live[T]) Err() error { return l.state.Load().err }
 
 // Close stops following the key, and waits for a running call of the options' functions. Get keeps
 // returning the last value. Close may be called several times.
-func (l *Live[T]) Close() {
-	l.stop()
-	l.running.Wait()
-}
+func (l *Live[T]) Close() { l.close() }
 
 // follow applies the changes of the key until ctx or the node ends.
 func (l *Live[T]) follow(ctx context.Context) {
@@ -152,8 +138,8 @@ func (l *Live[T]) follow(ctx context.Context) {
 		if !c.Last || current.Revision == l.state.Load().seen {
 			continue
 		}
-		if err := l.apply(current); err != nil && l.options.OnError != nil {
-			l.options.OnError(err)
+		if err := l.apply(current); err != nil {
+			l.report(err)
 		}
 	}
 }
@@ -161,16 +147,20 @@ func (l *Live[T]) follow(ctx context.Context) {
 // apply makes the value of an entry current, or returns why it is rejected. The zero entry stands
 // for a key that does not exist.
 func (l *Live[T]) apply(e Entry) error {
-	value, err := l.decode(e)
-	if err != nil {
-		if last := l.state.Load(); last != nil {
-			l.state.Store(&liveState[T]{value: last.value, revision: last.revision, seen: e.Revision, err: err})
-		}
-		return err
+	if e.Revision == 0 {
+		l.publish(&liveState[T]{value: l.options.Default})
+		return nil
 	}
 
-	l.publish(&liveState[T]{value: value, revision: e.Revision, seen: e.Revision})
-	return nil
+	value, notices, err := l.decode(e, &l.options.Default, l.options.Validate)
+	if err == nil {
+		l.publish(&liveState[T]{value: value, revision: e.Revision, seen: e.Revision, notices: notices})
+	} else if last := l.state.Load(); last != nil {
+		kept := *last
+		kept.seen, kept.err = e.Revision, err
+		l.state.Store(&kept)
+	}
+	return err
 }
 
 // publish makes a state with a new value current.
@@ -179,20 +169,4 @@ func (l *Live[T]) publish(s *liveState[T]) {
 	if l.options.OnChange != nil {
 		l.options.OnChange(s.value)
 	}
-}
-
-// decode returns the valid value of an entry.
-func (l *Live[T]) decode(e Entry) (T, error) {
-	if e.Revision == 0 {
-		return l.options.Default, nil
-	}
-
-	value, err := l.view.decode("follow", &e)
-	if err != nil || l.options.Validate == nil {
-		return value, err
-	}
-	if err := l.options.Validate(value); err != nil {
-		return value, notDone("follow", l.name, &DecodeError{Key: e.Key, Revision: e.Revision, Err: err})
-	}
-	return value, nil
 }

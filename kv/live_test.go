@@ -46,7 +46,7 @@ func TestFollow(t *testing.T) {
 		good := set("config/db", `{"Port":2}`)
 		set("config/db2", `{"Port":9}`)
 
-		bad := []string{"{", "", "null", `{"Port":3,"Addr":4}`, `{"Port":-1}`}
+		bad := []string{"{", "", "[]", `{"Port":3,"Addr":4}`, `{"Port":-1}`}
 		for _, value := range bad {
 			revision := set("config/db", value)
 			if live.Get().Port != 2 || live.Revision() != good {

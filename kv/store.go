@@ -43,15 +43,18 @@ type Entry struct {
 
 // Store reads and writes the cluster's keys. kith's Node.KV returns one. It is safe for concurrent use.
 type Store struct {
-	replica replica.Replica
-	stale   bool             // reads do not ask the cluster
-	restart *replica.CatchUp // stale reads wait for it after a restart; may be nil
-	turns   *turns           // coordinates calls of Update; shared with the result of Stale
+	replica  replica.Replica
+	stale    bool              // reads do not ask the cluster
+	restart  *replica.CatchUp  // stale reads wait for it after a restart; may be nil
+	turns    *turns            // coordinates calls of Update; shared with the result of Stale
+	defaults *replica.Defaults // of the keys that the node follows
 }
 
 // NewStore returns the store of a node's replica. The replica has an internal type, so programs call
 // kith's Node.KV instead.
-func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(turns)} }
+func NewStore(r replica.Replica) *Store {
+	return &Store{replica: r, turns: new(turns), defaults: replica.DefaultsOf(r)}
+}
 
 // Stale returns a store that reads this node's own copy of the keys, without asking the cluster. The
 // copy is usually up to date, but can be old on a node that is cut off. It never reverts to an older
@@ -63,11 +66,13 @@ func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(t
 // wait for missed changes never takes more than half the time to the context's deadline. On a node
 // that has no state, reads fail at once.
 func (s *Store) Stale() *Store {
-	return &Store{replica: s.replica, stale: true, restart: replica.CatchUpOf(s.replica), turns: s.turns}
+	return &Store{replica: s.replica, stale: true, restart: replica.CatchUpOf(s.replica), turns: s.turns, defaults: s.defaults}
 }
 
 // current returns a store whose reads ask the cluster.
-func (s *Store) current() *Store { return &Store{replica: s.replica, turns: s.turns} }
+func (s *Store) current() *Store {
+	return &Store{replica: s.replica, turns: s.turns, defaults: s.defaults}
+}
 
 // barrier waits until this node's copy is current enough for replica.Read.
 func (s *Store) barrier(ctx context.Context, op, name string) error {

@@ -3,7 +3,7 @@ package kv
 // OpSet is [OpSet] for a key of the view. If the value cannot be encoded, Commit fails with
 // ErrInvalid.
 func (v *View[T]) OpSet(key string, value T, lifetimes ...Lifetime) Op {
-	data, err := v.encode(key, value)
+	data, err := v.encode(key, value, nil)
 	op := OpSet(v.prefix+key, data, lifetimes...)
 	if err != nil {
 		op.err = err

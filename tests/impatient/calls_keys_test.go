@@ -87,6 +87,13 @@ var keyCalls = []call{
 		}
 		return err
 	}},
+	{"View.FollowAll", func(c *caller) error {
+		live, err := kv.Typed[int](c.KV(), c.id+"/", nil).FollowAll(c.ctx(), kv.FollowAllOptions[int]{})
+		if err == nil {
+			live.Close()
+		}
+		return err
+	}},
 
 	{"Event.Fire", func(c *caller) error { return errOf(c.Event("event").Fire(c.ctx())) }},
 	{"Event.Revision", func(c *caller) error { return errOf(c.Event("event").Revision(c.ctx())) }},

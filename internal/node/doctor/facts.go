@@ -29,6 +29,7 @@ func (m *Monitor) facts() *health.Node {
 	f.Locations = m.Locations
 	f.ElectionTimeout, f.SessionTTL, f.LongestSessionTTL = m.ElectionTimeout, m.SessionTTL, m.LongestSessionTTL
 	f.Log, f.DNS, f.Problems = m.Log(), m.DNS(), m.Problems.Report()
+	f.Followed = m.Followed.Report()
 	f.Load, f.LastingDelay = m.load.get(), m.delay.lasting(m.Late.Delay())
 	f.Stragglers, f.Join = m.Stragglers.Overdue(), m.Raft.JoinWarnings()
 	f.UnreachableHolders, f.Vacancies = m.forwarding.unreachable(), m.vacancies.lasting()

@@ -74,6 +74,7 @@ type Monitor struct {
 
 	// What the program adds to the health of the node.
 	Problems, Warnings Sources
+	Followed           Sources // notices about the values of keys
 	Conditions         Conditions
 
 	Greetings Greetings

@@ -42,6 +42,8 @@ type Node struct {
 	// Problem texts from the log queue, from DNS lookups, and from Config.Problems and
 	// Node.AddProblems.
 	Log, DNS, Problems []string
+	// Followed has notices about the values of keys that the program follows.
+	Followed []string
 
 	SilentHolders []SilentHolder
 	Hosts         map[string]netip.Addr // the IP addresses of the voters, by name, as far as gossip knows them
