@@ -21,7 +21,7 @@ import (
 var ErrForgotten = journal.ErrForgotten
 
 // ErrNoResult is returned by [Do] and [Machine.Do] with the outcome done: the event has taken effect
-// once, but there is no result. Either the result cannot be encoded, or the request is a repetition
+// once, but there is no result. Either JSON would change the result, or the request is a repetition
 // and its result was dropped to make room (see [KeepRequests]).
 var ErrNoResult = journal.ErrNoResult
 

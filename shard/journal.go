@@ -54,12 +54,15 @@ type Journal[State, Event any] struct {
 // saves the resulting state before the first read. If that state does not fit or cannot be encoded as
 // JSON, the owner saves it with its first write.
 //
-// After any write, the state may be replaced by the one decoded from its JSON. That always happens
-// after an owner's first eight writes, and for a state of up to 4 KiB. A pointer or map in two places
-// then becomes two values, which kith doctor reports, and a field with the tag `json:"-"` becomes zero.
-// An empty map stays empty, also with the tag omitempty. If a part of State has a decoding method, each
-// write decodes the state, which costs several times as much as encoding it. time.Time, netip.Addr,
-// big.Int and json.RawMessage do not count.
+// The next owner gets an equal state, as kv.JSON defines it, or the event is refused. Here a pointer or
+// a map in two places is refused too, because JSON would split it. A pointer that is not nil stays so,
+// and an empty map stays empty, also with the tag omitempty.
+//
+// After any write, the state may be replaced by the one decoded from its JSON, in which a field with
+// the tag `json:"-"` is zero. That always happens after an owner's first eight writes, and for a state
+// of up to 4 KiB. It happens after every write if a part of State has its own method for encoding or
+// decoding, such as UnmarshalJSON, or a map has times as keys. Such a write costs several times as much.
+// time.Time, netip.Addr, net.IP, uuid.UUID, big.Int, json.Number and json.RawMessage do not count.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,
@@ -76,7 +79,10 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 	if apply == nil {
 		return openJournal[State, Event](ctx, s, nil, journal.Retention{})
 	}
-	return openJournal(ctx, s, func(state *State, event Event) []byte { apply(state, event); return nil }, journal.Retention{})
+	return openJournal(ctx, s, func(state *State, event Event) (none journal.Result) {
+		apply(state, event)
+		return none
+	}, journal.Retention{})
 }
 
 const openOp = "open journal"
@@ -120,8 +126,9 @@ func openJournal[State, Event any](ctx context.Context, s Owned, apply journal.A
 // error matches kv.ErrNotHeld.
 //
 // After other errors the event has no effect:
-//   - [ErrInvalid]: the function has panicked or hung on the event, or JSON cannot hold the event or
-//     the state after it, as with a NaN or a string that is not UTF-8.
+//   - [ErrInvalid]: the function has panicked or hung on the event, or JSON would change the event or
+//     the state after it, as with a NaN, a string that is not UTF-8, or a pointer in two places.
+//     The text has the path of the field.
 //   - kv.ErrTooLarge: see [MaxEvent].
 //   - kv.ErrQuota: the cluster's quota has no room, even with a snapshot in place of the changes.
 //   - kv.ErrNotHeld: the shard is lost.

@@ -3,7 +3,6 @@ package shard
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -72,16 +71,13 @@ func withEncodedResult[State, Event, Result any](apply func(*State, Event) Resul
 	if apply == nil {
 		return nil
 	}
-	return func(state *State, event Event) []byte {
-		result := apply(state, event)
-		data, _ := json.Marshal(&result) // if this fails, the event still takes effect, and its caller gets an error
-		return data
-	}
+	return func(state *State, event Event) journal.Result { return journal.ResultOf(apply(state, event)) }
 }
 
 // Do applies an event, stores its effect, and returns the result. It blocks and fails as
 // [Journal.Append] does. With a [RequestID] that the machine still has, it changes nothing and returns
-// the first result. If the result cannot be encoded or decoded, the error's outcome is done.
+// the first result. If JSON would change the result, the error is [ErrNoResult], and its outcome is
+// done.
 func (m *Machine[State, Event, Result]) Do(ctx context.Context, event Event, options ...DoOption) (result Result, _ error) {
 	id, err := requestID(options)
 	if err != nil {

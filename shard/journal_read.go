@@ -32,8 +32,8 @@ func HandleRead[State, Event, Result, Query, Reply any](m *Machine[State, Event,
 //	holder, err := shard.Read[string](ctx, seats, "12A", "holder", "12A")
 //
 // Read blocks and retries as [Do] does. Every error has the outcome NotDone. Errors:
-//   - [ErrInvalid]: the owner has no read with this name, does not know a field of the query, or its
-//     function has panicked.
+//   - [ErrInvalid]: the owner has no read with this name, does not know a field of the query, its
+//     function has panicked, or JSON would change the query or the reply.
 //   - transport.ErrEncoding: the reply does not fit Reply. Unknown fields are ignored.
 //   - the errors of [Set.Call].
 func Read[Reply, Query any](ctx context.Context, to Sender, key, name string, query Query) (reply Reply, _ error) {

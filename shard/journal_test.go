@@ -334,7 +334,7 @@ func TestRepairOfAStoredEvent(t *testing.T) {
 		}
 
 		second := s.hold("alpha")
-		for value, want := range map[string]string{`{`: "unexpected EOF", `"!b"`: "panic: bad note"} {
+		for value, want := range map[string]string{`{`: "unexpected end of JSON input", `"!b"`: "panic: bad note"} {
 			set(value)
 			_, err := shard.OpenJournal(t.Context(), second, (*notes).add)
 			wantNotDone(t, err, shard.ErrUnreadable, key+`": event on line 1: `+want)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/lossless"
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/transport"
 )
@@ -87,7 +88,7 @@ func (j *Journal[State, Event]) Handle(ctx context.Context, r Request, call tran
 	}
 
 	var event Event
-	if err := protect(func() error { return decode(call.Body, &event) }); err != nil {
+	if err := protect(func() error { return lossless.DecodeKnown(call.Body, &event) }); err != nil {
 		return transport.Message{}, EncodeError(refused(fmt.Errorf("%w: the owner cannot decode the event: %w", outcome.ErrInvalid, err)))
 	}
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/lossless"
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
@@ -24,23 +25,32 @@ func (c census) add(path string, v reflect.Value) {
 	if !v.IsValid() || v.IsZero() {
 		return
 	}
-	if isLeaf(v) {
-		c.at(path)
-	}
 
-	for s := range steps(v) {
-		next := "[]"
-		switch {
-		case s.isHidden():
-			continue
-		case v.Kind() == reflect.Map:
-			c.at(path).keys[fmt.Sprint(s.key)] = true
-		case v.Kind() == reflect.Slice:
-			c.at(path).elements++
-		case v.Kind() != reflect.Array:
-			next = s.String()
+	switch kind := v.Kind(); {
+	case lossless.EncodesItself(v.Type()), kind == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
+		c.at(path)
+	case kind == reflect.Pointer:
+		c.add(path, v.Elem())
+	case kind == reflect.Struct:
+		for field, part := range v.Fields() {
+			if !lossless.IsHidden(field) {
+				c.add(path+"."+field.Name, part)
+			}
 		}
-		c.add(path+next, s.in(v))
+	case kind == reflect.Map:
+		for key, element := range v.Seq2() {
+			c.at(path).keys[fmt.Sprint(key)] = true
+			c.add(path+"[]", element)
+		}
+	case kind == reflect.Slice, kind == reflect.Array:
+		for _, element := range v.Seq2() {
+			if kind == reflect.Slice {
+				c.at(path).elements++
+			}
+			c.add(path+"[]", element)
+		}
+	default:
+		c.at(path)
 	}
 }
 

@@ -23,7 +23,7 @@ func TestRequestsStayReadable(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return fmt.Append(nil, (*c)[o.Item]) })
+	apply := Apply[cart, order](func(c *cart, o order) Result { (*c)[o.Item] += o.N; return ResultOf((*c)[o.Item]) })
 	l, err := apply.load(goldenKeys, c, new(Hangs))
 	if r := newRequests(Retention{}, l.receipts, time.Now()); err != nil || r.forgotten != 5 || string(r.byID["a b"][0].result) != "3" || string(r.byID["c"][0].result) != "6" {
 		t.Errorf("got %+v, %v", r, err)

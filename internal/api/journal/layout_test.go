@@ -50,7 +50,7 @@ func load(text string) (*cart, *log, error) {
 		return nil, nil, err
 	}
 
-	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return nil })
+	apply := Apply[cart, order](func(c *cart, o order) Result { (*c)[o.Item] += o.N; return Result{} })
 	l, err := apply.load(goldenKeys, c, new(Hangs))
 	return l.state, &log{contents: c}, err
 }
@@ -74,10 +74,11 @@ func TestPatchesStayReadable(t *testing.T) {
 }
 
 func TestFormatIsWritten(t *testing.T) {
-	snapshot, _, err := encode(&cart{"apple": 3, "pear": 2})
+	e, err := encodeState(&cart{"apple": 3, "pear": 2}, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+	snapshot := e.text
 
 	record := appendReceipts(makePatch(snapshot, []byte(`{"apple":5,"pear":2}`)), &receipt{label{900, 0xfe, "a b"}, []byte("5")})
 	ops := slices.Concat(goldenKeys.planGeneration(6, snapshot, nil, Limits{ValueBytes: 12, TxnOps: 128})...)
@@ -111,7 +112,7 @@ func TestDamageIsReported(t *testing.T) {
 		{with("0000000008/", "0000000009/"), "it is not part of a journal"},
 		{with(`"N":4`, `"N":"four"`), `events/0000000000": event on line 2: json: cannot unmarshal string`},
 		{with(`"N":4`, `"N":4,"Gift":true`), `unknown field "Gift"`},
-		{with(`"N":4}`, `"N":4}{}`), "text follows"},
+		{with(`"N":4}`, `"N":4}{}`), "after top-level value"},
 		{patched("1:5", "1:6"), `events/0000000000": its patch is damaged`},
 		{patched("0,9,1", "0,99,1"), `events/0000000000": its patch is damaged`},
 		{patched("#900", "#x"), `events/0000000000": its patch is damaged`},

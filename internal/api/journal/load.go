@@ -5,17 +5,33 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kith-go/kith/internal/base/lossless"
 	"github.com/kith-go/kith/internal/mutation"
 )
 
-// Apply changes a state by one event. It returns the JSON of the result, nil if there is none.
-type Apply[State, Event any] func(*State, Event) []byte
+// Apply changes a state by one event. The event takes effect whatever it returns.
+type Apply[State, Event any] func(*State, Event) Result
+
+// Result is the result of an event. The zero Result means that there is none.
+type Result struct {
+	JSON []byte
+	Err  error // why there is no JSON; it is not stored
+}
+
+// ResultOf encodes the result of an event.
+func ResultOf[T any](result T) Result {
+	e, err := lossless.Encode(lossless.ByPointer, "result", &result)
+	if err != nil {
+		return Result{Err: err}
+	}
+	return Result{JSON: e.Data}
+}
 
 // encoded decodes an event and applies it.
-func (apply Apply[State, Event]) encoded(state *State, data []byte) (result []byte, _ error) {
+func (apply Apply[State, Event]) encoded(state *State, data []byte) (Result, error) {
 	var event Event
-	if err := decode(data, &event); err != nil {
-		return nil, err
+	if err := lossless.DecodeKnown(data, &event); err != nil {
+		return Result{}, err
 	}
 	return apply(state, event), nil
 }
@@ -74,7 +90,7 @@ func (apply Apply[State, Event]) replay(state *State, k keys, c contents, hangs 
 
 		result, err := apply.encoded(state, data)
 		if l.id != "" {
-			receipts = append(receipts, &receipt{l, result})
+			receipts = append(receipts, &receipt{l, result.JSON})
 		}
 		return err
 	})

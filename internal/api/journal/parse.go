@@ -8,6 +8,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/lossless"
 	"github.com/kith-go/kith/internal/base/textfile"
 )
 
@@ -74,14 +75,14 @@ func checkValues(fields map[string]member) error {
 // decodeFields decodes an object. Errors of encoding/json have no reliable position, so after an
 // error it decodes each field alone.
 func decodeFields[T any](object member, what string, into *T) error {
-	err := decode(object.value, into)
+	err := lossless.DecodeKnown(object.value, into)
 	if err == nil {
 		return nil
 	}
 
 	for field := range object.members() {
 		alone, _ := json.Marshal(map[string]json.RawMessage{field.name: field.value})
-		if err := decode(alone, new(T)); err != nil && field.name != "" {
+		if err := lossless.DecodeKnown(alone, new(T)); err != nil && field.name != "" {
 			if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 				return field.errorf("%s: the field %q cannot be a JSON %s", what, field.name, wrong.Value)
 			}

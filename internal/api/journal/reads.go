@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/lossless"
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
@@ -27,11 +27,11 @@ func checkReadName(name string) error {
 
 // EncodeRead returns the body of a read. Errors match outcome.ErrInvalid.
 func EncodeRead[Query any](name string, query Query) ([]byte, error) {
-	data, _, err := encode(&query)
+	e, err := encode("query", &query)
 	if err != nil {
 		return nil, fmt.Errorf("%w: encode the query: %w", outcome.ErrInvalid, err)
 	}
-	return append([]byte(readMark+name+" "), data...), checkReadName(name)
+	return append([]byte(readMark+name+" "), e.Data...), checkReadName(name)
 }
 
 // HandleRead is shard.HandleRead.
@@ -42,12 +42,13 @@ func HandleRead[State, Event, Query, Reply any](j *Journal[State, Event], name s
 
 	j.readers.Store(name, reader[State](func(state *State, data []byte) ([]byte, error) {
 		var query Query
-		if err := decode(data, &query); err != nil {
+		if err := lossless.DecodeKnown(data, &query); err != nil {
 			return nil, fmt.Errorf("the owner cannot decode the query: %w", err)
 		}
 
 		reply := fn(state, query) // may point into the state
-		return json.Marshal(&reply)
+		e, err := lossless.Encode(lossless.ByPointer, "reply", &reply)
+		return e.Data, err
 	}))
 	return nil
 }

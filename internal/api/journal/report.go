@@ -19,8 +19,6 @@ const (
 	// maxReport limits the text of a report, in bytes. It equals the lowest possible value_bytes.
 	maxReport = 1024
 
-	// A shared value is reported once in sharedPause, and the report lasts for sharedTTL.
-	sharedPause, sharedTTL = time.Hour, 7 * 24 * time.Hour
 	// Encoding is reported when it has taken busyShare of a processor for busyWindow. The report lasts
 	// for busyTTL.
 	busyShare, busyWindow, busyTTL = 0.25, 10 * time.Second, time.Minute
@@ -31,7 +29,6 @@ type ReportKind string
 
 // The kinds of reports.
 const (
-	SharedValue  ReportKind = "split"
 	BusyEncoding ReportKind = "encoding"
 	FormerCopy   ReportKind = "copy" // has no text, and no key of its own
 )
@@ -53,11 +50,7 @@ func (r Report) Key() string { return ReportPrefix(r.Set) + string(r.Kind) }
 // op returns the operation that stores the report.
 func (r Report) op() Op {
 	text := strings.ToValidUTF8(r.Text[:min(len(r.Text), maxReport)], "")
-	ttl := sharedTTL
-	if r.Kind == BusyEncoding {
-		ttl = busyTTL
-	}
-	return Op{Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: ttl}
+	return Op{Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: busyTTL}
 }
 
 // Reports returns the reports of all sets.
@@ -80,25 +73,18 @@ func Reports(m *state.Machine) (reports []Report) {
 // Reporter decides what the journals of one set in this process report. The zero value is ready. It is
 // safe for concurrent use.
 type Reporter struct {
-	mu         sync.Mutex
-	nextShared time.Time     // no shared value is reported earlier
-	since      time.Time     // the start of the current window
-	encoding   time.Duration // within the window
-	largest    int           // the bytes of a state within the window
+	mu       sync.Mutex
+	since    time.Time     // the start of the current window
+	encoding time.Duration // within the window
+	largest  int           // the bytes of a state within the window
 }
 
 // observe counts a state that was encoded, and returns the reports that are due, without their set.
-// shared is as in encodedState.
-func (r *Reporter) observe(took time.Duration, size int, shared string) (due []Report) {
+func (r *Reporter) observe(took time.Duration, size int) (due []Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	now := time.Now()
-	if shared != "" && !now.Before(r.nextShared) {
-		r.nextShared = now.Add(sharedPause)
-		due = append(due, Report{Kind: SharedValue, Text: shared + " is a shared pointer or map, which JSON splits into copies"})
-	}
-
 	r.encoding, r.largest = r.encoding+took, max(r.largest, size)
 	if window := now.Sub(r.since); window >= busyWindow {
 		if share := r.encoding.Seconds() / window.Seconds(); share >= busyShare {
@@ -113,10 +99,7 @@ func (r *Reporter) observe(took time.Duration, size int, shared string) (due []R
 // storeReports makes one attempt to store each report that is due.
 func (j *Journal[State, Event]) storeReports() {
 	for _, r := range j.reports {
-		if r.Set = j.host.Set; r.Kind == SharedValue {
-			j.host.Log.Info("JSON changes the state of a journal", "shards", r.Set, "shard", j.host.Index, "reason", r.Text)
-		}
-
+		r.Set = j.host.Set
 		ctx, cancel := j.host.Late.WithTimeout(j.host.Context, reportTime, 2*late.Commit)
 		_, _ = j.host.Store.Commit(ctx, Txn{Ops: []Op{keepCopies, r.op()}}) // it is repeated while its cause lasts
 		cancel()

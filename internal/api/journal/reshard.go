@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"time"
@@ -281,9 +280,9 @@ func heirs(keyHash uint64, index, old, count int) (first, step int) {
 	return index % step, step
 }
 
-func (p part[State]) snapshot(of shape) (data []byte, _ error) {
+func (p part[State]) snapshot() (data []byte, _ error) {
 	if p.state != nil {
-		e, err := encodeState(p.state, of, true)
+		e, err := encodeState(p.state, true, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -301,9 +300,8 @@ func (p part[State]) snapshot(of shape) (data []byte, _ error) {
 
 // encodeParts returns the operations that write the new journals.
 func encodeParts[State any](s stopped, parts []part[State]) (ops []Op, _ error) {
-	of := shapeOf(reflect.TypeFor[State]())
 	for index, p := range parts {
-		snapshot, err := p.snapshot(of)
+		snapshot, err := p.snapshot()
 		if err != nil {
 			return nil, fmt.Errorf("%w: encode the new shard %d: %w", outcome.ErrInvalid, index, err)
 		}

@@ -4,63 +4,77 @@ import (
 	"encoding/json"
 	"reflect"
 	"time"
+
+	"github.com/kith-go/kith/internal/base/lossless"
 )
 
-// Decoding costs several times as much as encoding, so an owner does not decode its state after
-// every batch. It decodes after its first checkFirst batches, after every checkEvery-th batch, and
-// whenever the state has at most smallState bytes. A program's tests therefore see the state as the
-// next owner would load it.
-const checkFirst, checkEvery, smallState = 8, 256, 4 << 10
+// An owner continues with the state that it decodes from its JSON after its first reloadFirst batches,
+// after every reloadEvery-th batch, and whenever the state has at most smallState bytes. A program's
+// tests therefore see the state as the next owner would load it, without the fields that JSON omits.
+// No check depends on this.
+const reloadFirst, reloadEvery, smallState = 8, 256, 4 << 10
 
 // encodedState is a state with its JSON.
 type encodedState[State any] struct {
-	text   []byte
-	state  *State        // with which the owner continues
-	shared string        // the path of a value that was shared, and is a copy in state
-	took   time.Duration // to encode and check it
+	text  []byte
+	state *State        // with which the owner continues
+	took  time.Duration // to encode and check it
 }
 
-// encodeState returns the JSON of a state. It also decodes the JSON as a check, and returns the
-// decoded state, if thorough is true, if the state is small, or if decoding might fail or change
-// the state.
-func encodeState[State any](state *State, of shape, thorough bool) (e encodedState[State], _ error) {
+// encodeState returns the JSON of a state. It fails at a loss, unless accepted is not nil and returns
+// true for it. If reload is true, the result has a state that was decoded from the JSON.
+func encodeState[State any](state *State, reload bool, accepted func(lossless.Loss) bool) (e encodedState[State], _ error) {
 	began := time.Now()
 	err := protect(func() error {
-		text, err := json.Marshal(state)
+		checked, err := lossless.EncodeState(state)
 		if err != nil {
 			return err
 		}
-
-		e.text, e.state = of.omitted.restore(reflect.ValueOf(state), text), state
-		suspect := of.ownDecoder || hasReplacement(text) || of.deep && !json.Valid(e.text)
-		if !thorough && !suspect && len(text) > smallState {
-			return nil
+		for _, loss := range checked.Losses {
+			if accepted == nil || !accepted(loss) {
+				return loss
+			}
 		}
 
-		e.state = new(State)
-		if err = decodeCopy(e.text, state, e.state); err == nil && of.ownDecoder {
-			err = checkDecoded(text, e.state)
+		switch e.text = checked.Data; {
+		case checked.Decoded != nil:
+			e.state = checked.Decoded
+			makeMap(e.state)
+		case reload || len(e.text) <= smallState:
+			e.state, err = decodeState[State](e.text)
+		default:
+			e.state = state
 		}
-		if err != nil {
-			return err
-		}
-
-		if thorough || len(of.targets) > 0 {
-			e.shared = findShared(state, e.state, of)
-		}
-		makeMap(e.state)
-		return nil
+		return err
 	})
 
 	e.took = time.Since(began)
 	return e, err
 }
 
+// lossesOf returns a function that reports whether the state with this JSON has a loss already. An
+// earlier release may have stored such a state, and an event is refused only for a loss that it adds.
+func lossesOf[State any](text []byte) func(lossless.Loss) bool {
+	var known map[lossless.Loss]bool
+	return func(loss lossless.Loss) bool {
+		if known == nil && len(text) > 0 {
+			known = make(map[lossless.Loss]bool)
+			if state, err := decodeState[State](text); err == nil {
+				stored, _ := lossless.EncodeState(state)
+				for _, l := range stored.Losses {
+					known[l] = true
+				}
+			}
+		}
+		return known[loss]
+	}
+}
+
 // decodeState returns the state that has this JSON, or a new state if text is empty.
 func decodeState[State any](text []byte) (state *State, err error) {
 	state = new(State)
 	if len(text) > 0 {
-		err = protect(func() error { return decode(text, state) })
+		err = protect(func() error { return lossless.DecodeKnown(text, state) })
 	}
 	makeMap(state)
 	return state, err

@@ -129,7 +129,7 @@ func (j *Journal[State, Event]) admit(batch []*pending[Event]) (fresh, rest []*p
 		case r.ID == "":
 			fresh = append(fresh, p)
 		case known != nil:
-			p.result = known.result
+			p.result.JSON = known.result
 			p.answer(nil)
 		case admitted.find(r) != nil:
 			return fresh, batch[i:]

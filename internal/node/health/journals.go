@@ -6,8 +6,6 @@ import (
 )
 
 var (
-	// The state of a journal has one pointer or map in two places, which JSON splits into copies.
-	journalSnapshot = kind{"journal-snapshot", notice, aboutNodes, 0}
 	// A worker spends a quarter of a processor or more on encoding the states of a set's journals.
 	journalEncoding = kind{"journal-encoding", notice, aboutNodes, 0}
 	// The journals from before a change of the count are still stored.
@@ -18,9 +16,6 @@ var (
 func (d *diagnosis) journals(reports []journal.Report) {
 	for _, r := range reports {
 		switch r.Kind {
-		case journal.SharedValue:
-			d.add(journalSnapshot, r.Set, "the journals of %q: %s", r.Set, r.Text).
-				remedy("; store each value once, then run `kith rm %s`", phrase.Word(r.Key()))
 		case journal.BusyEncoding:
 			d.add(journalEncoding, r.Set, "the journals of %q: %s", r.Set, r.Text).
 				remedy("; raise the count with shard.Reshard, so that each state stays below about 100 KB")

@@ -163,14 +163,14 @@ func TestJournalWithOpeningState(t *testing.T) {
 	})
 }
 
-// The state differs from its JSON in ways that change no result: a map that is empty again, an index
-// that is built on demand, and a value that never changes in two lists.
+// The state differs from its JSON in ways that change no result: a map that is empty again, and an
+// index that is built on demand.
 func TestJournalWithIndex(t *testing.T) {
 	type ticket struct{ Title string }
 	type tracker struct {
-		Open         map[string]bool `json:",omitempty"`
-		All, Reports []*ticket
-		Titles       map[string]bool `json:"-"`
+		Open   map[string]bool `json:",omitempty"`
+		All    []*ticket
+		Titles map[string]bool `json:"-"`
 	}
 	toggle := func(s *tracker, title string) int {
 		if s.Titles == nil {
@@ -187,8 +187,7 @@ func TestJournalWithIndex(t *testing.T) {
 		if s.Open == nil {
 			s.Open = map[string]bool{}
 		}
-		added := &ticket{title}
-		s.All, s.Reports = append(s.All, added), append(s.Reports, added)
+		s.All = append(s.All, &ticket{title})
 		s.Open[title], s.Titles[title] = true, true
 		return len(s.Open)
 	}
