@@ -195,7 +195,7 @@ func TestDrawnValuesComeBackEqual(t *testing.T) {
 		Names map[drawn.Folded]drawn.Label `json:",omitempty"`
 		Stock *drawn.Stock                 `json:",omitzero"`
 		Price drawn.Rounded
-		User  drawn.User
+		Users map[int]drawn.User
 	}
 
 	t.Run("plain", testDrawnValues[plain])

@@ -53,6 +53,9 @@ type Rounded float64
 // MarshalJSON drops the fraction.
 func (r Rounded) MarshalJSON() ([]byte, error) { return json.Marshal(math.Round(float64(r))) }
 
+// UnmarshalJSON reads any number.
+func (r *Rounded) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, (*float64)(r)) }
+
 // Folded is a key whose text ignores case.
 type Folded struct{ Name string }
 
