@@ -215,32 +215,29 @@ func testRefusal[State any](t *testing.T, want string, set func(*State, int)) {
 // TestSecondEventMeetsTheDecodedState: so a program's first test shows what JSON does not keep.
 func TestSecondEventMeetsTheDecodedState(t *testing.T) {
 	type state struct {
-		Ballast     string
-		Left, Right *int
-		Hidden      int            `json:"-"`
-		Holds       map[string]int `json:",omitempty"`
+		Ballast string
+		Events  int
+		Hidden  int            `json:"-"`
+		Holds   map[string]int `json:",omitempty"`
 	}
 
 	for _, size := range []int{0, 100_000} {
 		withService(t, 1, 1, func(t *testing.T, s *service) {
 			apply := func(s *state, _ int) string {
-				if s.Left == nil {
-					shared := new(int)
-					*s = state{strings.Repeat("x", size), shared, shared, 1, map[string]int{}}
+				if s.Events == 0 {
+					*s = state{strings.Repeat("x", size), 0, 1, map[string]int{}}
 				}
-				*s.Left++
-				return fmt.Sprint(*s.Left, *s.Right, s.Hidden, s.Holds != nil)
+				s.Events++
+				return fmt.Sprint(s.Events, s.Hidden, s.Holds != nil)
 			}
 
 			held := s.hold("alpha")
 			m := mustOpen(held, apply)
 			got := []string{mustDo(t, m, 0), mustDo(t, m, 0)}
-			time.Sleep(time.Second)
-			s.wantWarnings("state.Right is a shared pointer")
 
 			held.crash()
 			got = append(got, mustDo(t, mustOpen(s.hold("alpha"), apply), 0))
-			if want := []string{"1 1 1 true", "2 1 0 true", "3 1 0 true"}; !slices.Equal(got, want) {
+			if want := []string{"1 1 true", "2 0 true", "3 0 true"}; !slices.Equal(got, want) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})

@@ -84,7 +84,7 @@ func TestStoredEventsLoadIfTheirStateHasNoJSON(t *testing.T) {
 
 		_, err := m.Do(t.Context(), 9)
 		wantNotDone(t, err, shard.ErrInvalid, "send an event that removes the value")
-		s.wantWarnings("the snapshot of shard 0 has failed: json: unsupported value: NaN")
+		s.wantWarnings("the snapshot of shard 0 has failed: state[1] cannot be encoded: json: unsupported value: NaN")
 
 		if got := mustDo(t, m, 0); got != 2 {
 			t.Errorf("the state has %d roots, want 2", got)

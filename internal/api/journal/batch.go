@@ -89,12 +89,12 @@ func (j *Journal[State, Event]) applyAll(batch []*pending[Event]) (_ encodedStat
 	}
 
 	var e encodedState[State]
-	state, results := j.state, make([][]byte, len(batch))
-	thorough := j.batches < checkFirst || j.batches%checkEvery == 0
+	state, stored, results := j.state, j.text, make([]Result, len(batch))
+	reload := j.batches < reloadFirst || j.batches%reloadEvery == 0
 	failed, err := j.host.Hangs.watch(len(batch)+1, func(i int) (err error) {
 		switch {
 		case i == len(batch):
-			e, err = encodeState(state, j.shape, thorough)
+			e, err = encodeState(state, reload, lossesOf[State](stored))
 		case again:
 			results[i], err = j.apply.encoded(state, batch[i].data)
 		default:
@@ -121,7 +121,7 @@ func (j *Journal[State, Event]) commit(e encodedState[State], receipts []*receip
 	j.state, j.text = e.state, e.text
 	j.batches++
 	j.requests.add(receipts)
-	j.reports = append(j.reports, j.host.Reporter.observe(e.took, len(e.text), e.shared)...)
+	j.reports = append(j.reports, j.host.Reporter.observe(e.took, len(e.text))...)
 	wakeup.Signal(j.changed)
 	return nil
 }
@@ -210,7 +210,7 @@ func accepted[Event any](batch []*pending[Event]) []*pending[Event] {
 func receiptsOf[Event any](batch []*pending[Event]) (receipts []*receipt) {
 	for _, p := range batch {
 		if p.label.id != "" {
-			receipts = append(receipts, &receipt{p.label, p.result})
+			receipts = append(receipts, &receipt{p.label, p.result.JSON})
 		}
 	}
 	return receipts

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"reflect"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -23,7 +23,6 @@ const MaxEvent = 1_000_000
 type Journal[State, Event any] struct {
 	host    Host
 	apply   Apply[State, Event]
-	shape   shape // of State
 	changed chan struct{}
 	readers sync.Map // of reader, by name
 
@@ -58,7 +57,7 @@ type pending[Event any] struct {
 	// These belong to the writer until it has answered.
 	label    label
 	used     bool // the function has seen event, and may have changed it
-	result   []byte
+	result   Result
 	rejected error // how the function has failed at the event, or why it has no room
 	answered bool
 }
@@ -89,7 +88,7 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 		return nil, refused(err)
 	}
 
-	j := &Journal[State, Event]{host: host, apply: apply, shape: shapeOf(reflect.TypeFor[State]()), changed: make(chan struct{}, 1)}
+	j := &Journal[State, Event]{host: host, apply: apply, changed: make(chan struct{}, 1)}
 	if err := j.load(ctx, keep); err != nil {
 		host.Guard.unclaim()
 		return nil, refused(err)
@@ -158,15 +157,18 @@ var ErrNoResult = errors.New("shard: the event is applied, but its result was no
 // Do is Append for a caller that needs the result.
 func (j *Journal[State, Event]) Do(ctx context.Context, event Event, r Request) ([]byte, error) {
 	result, err := j.Append(ctx, event, r)
-	if err == nil && len(result) == 0 {
+	switch {
+	case result.Err != nil:
+		err = &outcome.Error{Outcome: outcome.Done, Err: fmt.Errorf("%w: %w", ErrNoResult, result.Err)}
+	case err == nil && len(result.JSON) == 0:
 		err = &outcome.Error{Outcome: outcome.Done, Err: ErrNoResult}
 	}
-	return result, err
+	return result.JSON, err
 }
 
 // Append is shard.Journal.Append. It returns the result of the event, or the result of the first
 // event with the same request ID. The result is read-only.
-func (j *Journal[State, Event]) Append(ctx context.Context, event Event, r Request) ([]byte, error) {
+func (j *Journal[State, Event]) Append(ctx context.Context, event Event, r Request) (Result, error) {
 	p := &pending[Event]{request: r, queued: time.Now(), done: make(chan error, 1)}
 	err := j.submit(ctx, p, event)
 	if err == nil {
@@ -178,7 +180,7 @@ func (j *Journal[State, Event]) Append(ctx context.Context, event Event, r Reque
 	if j.host.Context.Err() != nil && !errors.Is(err, kv.ErrNotHeld) {
 		err = outcome.AtLeast(lost(j.host.Context), outcome.Of(err))
 	}
-	return nil, err
+	return Result{}, err
 }
 
 // submit passes an event to the writer, and waits for its answer.

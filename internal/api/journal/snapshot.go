@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kith-go/kith/internal/base/lossless"
 	"github.com/kith-go/kith/internal/base/outcome"
 )
 
@@ -83,7 +84,7 @@ func (j *Journal[State, Event]) saveReplayed() {
 
 	var e encodedState[State]
 	_, err := j.host.Hangs.watch(1, func(int) (err error) {
-		e, err = encodeState(j.state, j.shape, true)
+		e, err = encodeState(j.state, true, lossless.Loss.IsSharing) // these events cannot be refused
 		return err
 	})
 	if err != nil {
