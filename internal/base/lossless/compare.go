@@ -3,7 +3,9 @@ package lossless
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -67,7 +69,12 @@ func (c *comparison) compare(p *plan, live, decoded reflect.Value, covered bool)
 	case c.skipOneWay && (p.isOneWay() || p.key != nil && p.key.isOneWay()), p.standard == mutex:
 	case p.standard == instant:
 		c.compareTimes(live, decoded)
-	case p.kind == reflect.Interface, p.standard != 0 && p.encodes(), p.guarded && p.encodes() && !c.living:
+	case p.kind == reflect.Interface:
+		if hasLargeFloat(decoded.Interface()) { // a decoder of an outer type may have chosen better
+			c.inspect(inspection{floats: true}, p, live)
+		}
+		fallthrough
+	case p.standard != 0 && p.encodes(), p.guarded && p.encodes() && !c.living:
 		if !covered { // only the type's own method may read what its mutex guards
 			c.compareJSON(live, decoded)
 		}
@@ -89,6 +96,30 @@ func (c *comparison) compare(p *plan, live, decoded reflect.Value, covered bool)
 	default:
 		c.compareParts(p, live, decoded, covered && !p.encodes())
 	}
+}
+
+// inspect adds the losses that an inspection finds in a part.
+func (c *comparison) inspect(in inspection, p *plan, live reflect.Value) {
+	in.trail, in.dynamic = c.trail, true
+	in.visit(p, live, false)
+	c.losses = in.losses
+}
+
+// hasLargeFloat reports whether decoded JSON has a number that may be a rounded integer.
+func hasLargeFloat(decoded any) bool {
+	switch v := decoded.(type) {
+	case float64:
+		return math.Abs(v) >= 1<<53
+	case []any:
+		return slices.ContainsFunc(v, hasLargeFloat)
+	case map[string]any:
+		for _, element := range v {
+			if hasLargeFloat(element) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (c *comparison) compareParts(p *plan, live, decoded reflect.Value, covered bool) {

@@ -179,7 +179,8 @@ func TestRefusedValues(t *testing.T) {
 
 		{stored([]any{1, int64(1<<53 + 1)}), "v[1] is in an interface"},
 		{stored[any](struct{ Nanos int64 }{1799528222123457000}), "v.Nanos is in an interface"},
-		{stored([]any{new(big.Int).SetUint64(1<<63 + 1)}), "v[0] is an interface whose JSON comes back different"},
+		{stored([]any{new(big.Int).SetUint64(1<<63 + 1)}), "v[0] is in an interface"},
+		{stored([]any{json.RawMessage("9007199254740993")}), "v[0] is an interface whose JSON comes back different"},
 		{stored(struct{ S fmt.Stringer }{time.Second}), "v.S cannot be decoded"},
 
 		{stored(forgetful{7}), "v comes back different"},

@@ -15,7 +15,8 @@ type inspection struct {
 	trail
 	wanted  trait // of the parts that it visits
 	living  bool
-	dynamic bool // inside an interface
+	dynamic bool // inside an interface, or another part that no comparison enters
+	floats  bool // its integers come back as float64
 	doubt   bool
 	seen    map[address]bool // true if a pointer or a map has led there
 }
@@ -87,6 +88,11 @@ func (in *inspection) visit(p *plan, v reflect.Value, addressable bool) *amendme
 
 func (in *inspection) visitParts(p *plan, v reflect.Value, addressable bool) (a *amendment) {
 	switch {
+	case in.floats && (p.standard == exact || isInteger(p.kind) && !p.encodes()):
+		if !fitsFloat(v) {
+			in.suspect(isLargeInteger)
+		}
+		return nil
 	case p.standard == instant:
 		if t, _ := reflect.TypeAssert[time.Time](v); hasOddOffset(t) {
 			in.suspect(isOddTime)
@@ -97,8 +103,6 @@ func (in *inspection) visitParts(p *plan, v reflect.Value, addressable bool) (a 
 		return nil
 	case p.opaque && hasPrivateData(p, v):
 		in.suspect(isOpaque)
-	case in.dynamic && isInteger(p.kind) && !fitsFloat(v):
-		in.suspect(isLargeInteger)
 	}
 
 	switch p.kind {
@@ -151,7 +155,7 @@ func (in *inspection) visitFields(p *plan, v reflect.Value, addressable bool) (a
 		if !in.needs(f.plan) && !f.isIrregular() {
 			continue
 		}
-		if in.dynamic && f.quoted && isInteger(indirect(f.plan).kind) { // it is a string in JSON
+		if in.floats && f.quoted && isInteger(indirect(f.plan).kind) { // it is a string in JSON
 			continue
 		}
 
@@ -257,12 +261,12 @@ func hasPrivateData(p *plan, v reflect.Value) bool {
 	return false
 }
 
-func fitsFloat(integer reflect.Value) bool {
-	var n big.Int
-	if integer.CanInt() {
-		n.SetInt64(integer.Int())
-	} else {
-		n.SetUint64(integer.Uint())
+// fitsFloat reports whether the JSON of v is anything but an integer that a float64 cannot hold.
+func fitsFloat(v reflect.Value) bool {
+	text, _ := jsonOf(v, legacy)
+	n, isInteger := new(big.Int).SetString(string(text), 10)
+	if !isInteger {
+		return true
 	}
 	_, accuracy := n.Float64()
 	return accuracy == big.Exact
