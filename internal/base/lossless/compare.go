@@ -66,7 +66,9 @@ func (c *comparison) compare(p *plan, live, decoded reflect.Value, covered bool)
 	}
 
 	switch {
-	case c.skipOneWay && (p.isOneWay() || p.key != nil && p.key.isOneWay()), p.standard == mutex:
+	case c.skipOneWay && p.isOneWay(), p.standard == mutex:
+	case c.skipOneWay && p.key != nil && p.key.isOneWay():
+		c.inspect(inspection{}, p, live)
 	case p.standard == instant:
 		c.compareTimes(live, decoded)
 	case p.kind == reflect.Interface:
@@ -130,7 +132,9 @@ func (c *comparison) compareParts(p *plan, live, decoded reflect.Value, covered 
 		for _, f := range p.fields {
 			before := len(c.losses)
 			c.push(step{field: f})
-			if c.compare(f.plan, live.Field(f.index), decoded.Field(f.index), covered); f.shadowed && len(c.losses) > before {
+			if f.sealed && c.skipOneWay {
+				c.inspect(inspection{}, f.plan, live.Field(f.index))
+			} else if c.compare(f.plan, live.Field(f.index), decoded.Field(f.index), covered); f.shadowed && len(c.losses) > before {
 				c.losses = c.losses[:before]
 				c.lose(isShadowed)
 			}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/big"
 	"testing"
+
+	"github.com/kith-go/kith/internal/base/lossless"
 )
 
 type (
@@ -50,5 +52,30 @@ func TestIntegerIsRefusedOnlyIfItBecomesAFloat(t *testing.T) {
 		{stored([]any{json.Number(fmt.Sprint(int64(id)))}), "v[0] is in an interface"},
 		{stored([]any{big.NewInt(id)}), "v[0] is in an interface"},
 		{stored(boxed{map[string][]int64{"a": {id}}}), `v.V["a"][0] is in an interface`},
+	})
+}
+
+func TestPartsThatOnlyTheReceiverDecodes(t *testing.T) {
+	type private struct {
+		Name   string
+		Secret Secret `json:",omitzero"`
+	}
+	type reply struct {
+		*private
+		Body fmt.Stringer `json:",omitempty"`
+		N    int
+	}
+	sent := func(r reply) string { return encoded(lossless.Sent, r) }
+
+	wantPrefixes(t, [][2]string{
+		{sent(reply{private: &private{Name: "\ufffd"}, N: 1}), "{\"Name\":\"\ufffd\",\"N\":1}"},
+		{encoded(lossless.Sent, struct{ *base }{&base{1}}), `{"ID":1}`},
+		{sent(reply{Body: payment{ID: 1<<53 + 1}}), `{"Body":{"ID":9007199254740993},"N":0}`},
+
+		{sent(reply{private: &private{Name: "\xff"}}), "v.Name is not valid UTF-8"},
+		{sent(reply{private: &private{Secret: Secret{"x"}}}), "v.private.Secret has only unexported fields"},
+		{sent(reply{Body: payment{Note: "\xff"}}), "v.Body.Note is not valid UTF-8"},
+		{encoded(lossless.Sent, map[level]string{1: "\xff"}), `v["level 1"] is not valid UTF-8`},
+		{encoded(lossless.Sent, map[level]Secret{1: {"x"}}), `v["level 1"] has only unexported fields`},
 	})
 }

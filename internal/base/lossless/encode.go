@@ -133,10 +133,12 @@ func encodeValue(rule Rule, name string, pointer reflect.Value) (encoded, error)
 // attempt encodes and checks a value. methods is nil or viaPointers.
 func attempt(p *plan, rule Rule, name string, pointer reflect.Value, methods json.Options) (e encoded, err error) {
 	live, in := pointer.Elem(), inspection{root: name, living: rule&living != 0}
-	if e.data, err = p.marshal(rule, pointer, validText, methods); err != nil {
+	e.data, err = p.marshal(rule, pointer, validText, methods)
+	invalidText := err != nil
+	if invalidText {
 		in.doubt = true // raw JSON keeps even invalid text, so the comparison decides
 		if e.data, err = p.marshal(rule, pointer, legacy, methods); err != nil {
-			return encoded{}, fmt.Errorf("%s cannot be encoded: %w; %s", in.locate(p, live), err, otherValue)
+			return encoded{}, fmt.Errorf("%s cannot be encoded: %w; %s", in.locate(p, live, legacy), err, otherValue)
 		}
 	}
 
@@ -159,6 +161,9 @@ func attempt(p *plan, rule Rule, name string, pointer reflect.Value, methods jso
 	c := comparison{trail: in.trail, living: in.living, replaced: bytes.Contains(e.data, []byte("\ufffd"))}
 	c.skipOneWay = err != nil && rule&Sent != 0 && p.traits&oneWay != 0
 	c.compare(p, live, decoded.Elem(), covered)
+	if c.skipOneWay && invalidText && c.replaced { // in a part that was skipped, unless it is a loss already
+		c.losses = append(c.losses, Loss{c.locate(p, live, validText), isNotText})
+	}
 
 	if err != nil && !c.skipOneWay {
 		if len(c.losses) > 0 {

@@ -315,6 +315,9 @@ func (p *plan) findTraits() (all trait) {
 		if all |= f.traits; f.isIrregular() {
 			all |= inspected
 		}
+		if f.sealed {
+			all |= oneWay
+		}
 		if own := indirect(f.plan); f.sealed || f.omitZero && own.standard != instant && implements[zeroer](reflect.PointerTo(own.t)) {
 			all |= unproven
 		}

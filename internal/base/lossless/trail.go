@@ -1,6 +1,7 @@
 package lossless
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -63,14 +64,14 @@ func keyName(key reflect.Value) string {
 	return fmt.Sprint(key)
 }
 
-// locate returns the path of the innermost part of v that cannot be encoded.
-func (t *trail) locate(p *plan, v reflect.Value) (path string) {
+// locate returns the path of the innermost part of v that cannot be encoded with these options.
+func (t *trail) locate(p *plan, v reflect.Value, text json.Options) (path string) {
 	fails := func(s step, p *plan, part reflect.Value) bool {
-		if _, err := jsonOf(part, legacy); err == nil {
+		if _, err := jsonOf(part, text); err == nil {
 			return false
 		}
 		t.push(s)
-		path = t.locate(p, part)
+		path = t.locate(p, part, text)
 		t.pop()
 		return true
 	}
@@ -78,7 +79,7 @@ func (t *trail) locate(p *plan, v reflect.Value) (path string) {
 	switch {
 	case len(t.steps) > maxSteps, p.encodes(): // the value may be a cycle
 	case (p.kind == reflect.Pointer || p.kind == reflect.Interface) && !v.IsNil() && v.Elem().Kind() != reflect.Interface:
-		return t.locate(planOf(v.Elem().Type()), v.Elem())
+		return t.locate(planOf(v.Elem().Type()), v.Elem(), text)
 	case p.kind == reflect.Struct:
 		for _, f := range p.members {
 			if part, err := v.FieldByIndexErr(f.path); err == nil && fails(step{field: f}, f.plan, part) {
