@@ -79,3 +79,11 @@ func TestPartsThatOnlyTheReceiverDecodes(t *testing.T) {
 		{encoded(lossless.Sent, map[level]Secret{1: {"x"}}), `v["level 1"] has only unexported fields`},
 	})
 }
+
+func TestDecoderThatPanicsRefusesTheValue(t *testing.T) {
+	type amount struct{ *big.Int }
+
+	wantPrefixes(t, [][2]string{
+		{stored(amount{big.NewInt(1)}), "v.Int cannot be decoded from its JSON: a method for decoding panics"},
+	})
+}

@@ -151,7 +151,7 @@ func attempt(p *plan, rule Rule, name string, pointer reflect.Value, methods jso
 	if rule&KnownOnly != 0 {
 		options = knownOnly
 	}
-	err = json.Unmarshal(e.data, decoded.Interface(), options) // continues after an error
+	err = tryDecode(e.data, decoded.Interface(), options)
 
 	covered := false
 	if err == nil && !in.doubt {
@@ -172,6 +172,17 @@ func attempt(p *plan, rule Rule, name string, pointer reflect.Value, methods jso
 		return encoded{}, fmt.Errorf("%s cannot be decoded from its JSON: %w; %s", name, err, otherValue)
 	}
 	return encoded{e.data, decoded.Interface(), c.losses}, nil
+}
+
+// tryDecode is json.Unmarshal, which continues after an error. A panic becomes an error: the program
+// has asked only for encoding, and the decoder of an embedded pointer is called on nil.
+func tryDecode(data []byte, pointer any, options json.Options) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("a method for decoding panics: %v", cause)
+		}
+	}()
+	return json.Unmarshal(data, pointer, options)
 }
 
 // marshal encodes the value of the plan's type that pointer leads to.
