@@ -63,11 +63,25 @@ func (m *merger) merge(p *plan, path string, stored, next []byte) []byte {
 	case p.kind == reflect.Pointer:
 		return m.merge(p.elem, path, stored, next)
 	case kind == '{' && (p.kind == reflect.Struct || p.kind == reflect.Map):
-		return join(kind, m.mergeMembers(p, path, split(stored), split(next)))
+		return join(kind, m.mergeMembers(p, path, withoutComputed(p, stored), split(next)))
 	case kind == '[' && p.elem != nil && json.Unmarshal(stored, reflect.New(p.t).Interface(), knownOnly) != nil:
 		return join(kind, m.mergeElements(p.elem, path, split(stored), split(next)))
 	}
 	return next
+}
+
+// withoutComputed returns the members of an object, except those that the encoder of its type adds to
+// the fields. They are not unknown, and may be wrong for the next value.
+func withoutComputed(p *plan, stored []byte) []member {
+	all := split(stored)
+	if p.kind != reflect.Struct || !p.byValue {
+		return all
+	}
+
+	written := split(recode(p, stored))
+	return slices.DeleteFunc(all, func(s member) bool {
+		return p.member(s.name) == nil && slices.ContainsFunc(written, func(w member) bool { return w.name == s.name })
+	})
 }
 
 func (m *merger) mergeMembers(p *plan, path string, stored, next []member) []member {

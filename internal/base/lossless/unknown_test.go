@@ -23,8 +23,18 @@ type (
 		Lines []line         `json:",omitempty"`
 		Own   *relinked      `json:",omitempty"`
 		Any   map[string]any `json:",omitempty"`
+		Shelf *shelf         `json:",omitempty"`
 	}
+	// shelf adds a member while it is empty.
+	shelf struct{ N int }
 )
+
+func (s shelf) MarshalJSON() ([]byte, error) {
+	return json.Marshal(struct {
+		N     int
+		Empty bool `json:",omitzero"`
+	}{s.N, s.N == 0})
+}
 
 func TestKeepUnknown(t *testing.T) {
 	const abc = `{"Lines":[{"Item":"a","x":1},{"Item":"b"},{"Item":"c","x":3}]}`
@@ -42,6 +52,7 @@ func TestKeepUnknown(t *testing.T) {
 		"omitted struct": {`{"Gift":{"x":1}}`, func(*basket) {}, `{"Gift":{"x":1}}`},
 		"entries":        {`{"ByID":{"1":{"x":1},"2":{"x":2}}}`, func(b *basket) { delete(b.ByID, 1); b.ByID[3] = line{} }, `{"ByID":{"2":{"Item":"","x":2},"3":{"Item":""}}}`},
 		"own decoder":    {`{"Own":{"x":1},"y":1}`, func(*basket) {}, `{"Own":{"First":null,"Last":null},"y":1}`},
+		"own encoder":    {`{"Shelf":{"N":0,"Empty":true,"x":1}}`, func(b *basket) { b.Shelf.N++ }, `{"Shelf":{"N":1,"x":1}}`},
 		"interface":      {`{"Any":{"a":{"b":1}},"y":1}`, func(b *basket) { b.Any["a"] = map[string]int{} }, `{"Any":{"a":{}},"y":1}`},
 
 		"moved":         {abc, func(b *basket) { slices.Reverse(b.Lines) }, `{"Lines":[{"Item":"c","x":3},{"Item":"b"},{"Item":"a","x":1}]}`},
