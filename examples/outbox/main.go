@@ -12,6 +12,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -78,6 +79,8 @@ func (s shop) putOrder(w http.ResponseWriter, req *http.Request) {
 		Then(s.orders.OpSet(id, o), s.jobs.OpSet(id, o)))
 
 	switch {
+	case errors.Is(err, kv.ErrInvalid): // such as an item that is not text
+		http.Error(w, err.Error(), http.StatusBadRequest)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case result.Succeeded:

@@ -40,10 +40,13 @@ func TestDeliveryOutlastsErrorAndCrash(t *testing.T) {
 		r := receiver{make(chan string, 10), make(chan int)}
 		s.client.Transport = r
 
-		for _, want := range []int{http.StatusCreated, http.StatusConflict} {
-			req, _ := http.NewRequest(http.MethodPut, "http://bravo:8080/orders/17", strings.NewReader("tea"))
+		for _, put := range []struct {
+			item string
+			want int
+		}{{"t\xe9", http.StatusBadRequest}, {"tea", http.StatusCreated}, {"tea", http.StatusConflict}} {
+			req, _ := http.NewRequest(http.MethodPut, "http://bravo:8080/orders/17", strings.NewReader(put.item))
 			reply, err := c.Client().Do(req)
-			if err != nil || reply.StatusCode != want {
+			if err != nil || reply.StatusCode != put.want {
 				t.Fatalf("got %v, error %v", reply, err)
 			}
 			reply.Body.Close()

@@ -122,6 +122,7 @@ func TestNotesAndBoard(t *testing.T) {
 		ann.post(400, alpha+route, field, strings.Repeat("x", maxNoteLength+1))
 	}
 
+	ann.post(400, alpha+"/api/notes", "text", "tea", "id", "\xff")
 	ann.post(204, alpha+"/api/notes", "text", "two\nlines")
 	ofAnn.want(event{"note", `{"number":1,"text":"two\nlines"}`})
 

@@ -55,7 +55,7 @@ var errFull = errors.New("the notebook is full")
 func (a *app) addNote(w http.ResponseWriter, r *http.Request) {
 	text, valid := formText(r, "text")
 	id := r.PostFormValue("id")
-	if !valid || len(id) > maxIDLength {
+	if !valid || len(id) > maxIDLength || !utf8.ValidString(id) {
 		http.Error(w, "The note is empty or too long.", http.StatusBadRequest)
 		return
 	}
