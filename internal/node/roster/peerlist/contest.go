@@ -1,6 +1,7 @@
 package peerlist
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -17,6 +18,11 @@ import (
 // maxWatched is how many peers, apart from the voters, have their lists recorded. It bounds the
 // questions of a count and the size of its key. The lowest PIDs are chosen, as for votes.
 const maxWatched = 16
+
+// maxContestBytes bounds all contests together. A change of every entry begins a contest for each, and
+// none ends while a member stays down. The count must fit twice into one value, and into the reserve of
+// a full quota.
+const maxContestBytes = 128 << 10
 
 // Overrule returns count with a note that a command is about to replace the list before by after. It
 // returns false if the command needs no note. The note keeps a late count from undoing the command.
@@ -182,6 +188,33 @@ func (r *ruling) reviewContests() {
 		if c, open := r.recordLists(name, lists); open {
 			r.count.Contested[name] = c
 		} else {
+			delete(r.count.Contested, name)
+		}
+	}
+	r.limitContests()
+}
+
+// limitContests ends the contests that exceed maxContestBytes. It first ends those that no known list
+// disputes, and then those about descriptions.
+func (r *ruling) limitContests() {
+	var places, descriptions, undisputed []string
+	for _, name := range slices.Sorted(maps.Keys(r.count.Contested)) {
+		c := r.count.Contested[name]
+		disputes := func(v string) bool { return v != version(c, r.listed[name]) }
+		switch {
+		case !slices.ContainsFunc(slices.Collect(maps.Values(c.Lists)), disputes):
+			undisputed = append(undisputed, name)
+		case c.Exact:
+			descriptions = append(descriptions, name)
+		default:
+			places = append(places, name)
+		}
+	}
+
+	size := 0
+	for _, name := range slices.Concat(places, descriptions, undisputed) {
+		text, _ := json.Marshal(r.count.Contested[name]) // only text and flags
+		if size += len(name) + len(text); size > maxContestBytes {
 			delete(r.count.Contested, name)
 		}
 	}

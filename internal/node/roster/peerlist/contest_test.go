@@ -1,10 +1,16 @@
 package peerlist
 
 import (
+	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/peers"
 )
 
 // step is a situation that lasts for an hour, and the list that the cluster has afterwards.
@@ -140,5 +146,32 @@ func TestMoveCommand(t *testing.T) {
 	const want = "kith peers replace a x --pid 1 --ip 10.0.1.1 --port 6000 --control-port 7100 --zone west"
 	if got := MoveCommand(from, to); got != want {
 		t.Errorf("got %q", got)
+	}
+}
+
+// A play describes all peers of the largest list anew, and moves the last one. It misses one machine.
+func TestLargestCountFitsValue(t *testing.T) {
+	before, after := new(peers.Peers), new(peers.Peers)
+	for i := range peers.MaxPeers {
+		p := &peers.Peer{Name: fmt.Sprintf("n%0*d", peers.MaxNameLen-1, i), PID: uint32(i + 1), IPAddr: fmt.Sprintf("10.0.%d.%d", i/200, i%200+1), Port: 6000}
+		edited := p.Clone()
+		edited.Description = "edited"
+		before.Peers, after.Peers = append(before.Peers, p), append(after.Peers, edited)
+	}
+	moved := after.Peers[peers.MaxPeers-1]
+	moved.Port++
+
+	f := facts{agreed: before, voters: namesOf(before.Peers[:3]), reports: make(map[string]Report)}
+	f.last.Counted = entriesOf(before).hashes()
+	for _, p := range before.Peers[:maxWatched] {
+		f.reports[p.Name] = Report{List: after}
+	}
+	f.reports[f.voters[0]] = Report{List: before}
+
+	d := f.advance()
+	value, err := json.Marshal(state.StoredCount{ListCount: d.count}.Prepare(d.count, new(statepb.SetPeers)))
+	must(t, err)
+	if _, kept := d.count.Contested[moved.Name]; len(value) > 1<<20 || !kept || !Same(d.list, after) {
+		t.Errorf("the count has %d bytes; it records the move: %v; the edit applies: %v", len(value), kept, Same(d.list, after))
 	}
 }
