@@ -217,9 +217,16 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	if implied || have.Counted == nil && !slices.ContainsFunc(s.Voters, hasSeat) {
 		have = c.last
 	}
-	if !Same(d.list, s.Agreed) || !d.count.Equal(have) || !d.pending.Equal(s.Pending) || s.Count.Provisional {
-		s.Count.ListCount = c.last
-		err = c.write(ctx, func(ctx context.Context) error { return c.cluster.CommitCount(ctx, s, d.list, d.count, d.pending) })
+	commit := func(last, next state.ListCount) error {
+		if Same(d.list, s.Agreed) && next.Equal(have) && d.pending.Equal(s.Pending) && !s.Count.Provisional {
+			return nil
+		}
+		s.Count.ListCount = last
+		return c.write(ctx, func(ctx context.Context) error { return c.cluster.CommitCount(ctx, s, d.list, next, d.pending) })
+	}
+	// The record of outdated lists must not hold up an edit if there is no room for it.
+	if err = commit(c.last, d.count); errors.Is(err, ErrCountRefused) {
+		err = commit(c.last.Essential(), d.count.Essential())
 	}
 
 	switch {

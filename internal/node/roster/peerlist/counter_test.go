@@ -41,7 +41,7 @@ func (c *outdatedCluster) CommitCount(_ context.Context, _ Replicated, list *pee
 }
 
 // newLeader returns a function that makes a new leader count twice.
-func (c *outdatedCluster) newLeader(t *testing.T) (count func()) {
+func newLeader(t *testing.T, c Cluster) (count func()) {
 	accept := func(*peers.Peers) error { return nil }
 	r, err := NewReconciler(c, nil, "", slog.New(slog.DiscardHandler), accept, accept)
 	must(t, err)
@@ -60,7 +60,7 @@ func (c *outdatedCluster) newLeader(t *testing.T) (count func()) {
 func TestFirstListIsCountUnlessInherited(t *testing.T) {
 	for inherited, leaving := range map[bool]int{false: 2, true: 0} {
 		c := newOutdatedCluster(inherited)
-		c.newLeader(t)()
+		newLeader(t, c)()
 		if s := c.state; len(s.Pending.Leaving) != leaving || s.Count.Counted == nil || len(s.Agreed.Peers) != 5 {
 			t.Errorf("inherited %v: %+v", inherited, s)
 		}
@@ -70,10 +70,10 @@ func TestFirstListIsCountUnlessInherited(t *testing.T) {
 func TestFirstCountOutlastsUpgrade(t *testing.T) {
 	c := newOutdatedCluster(true)
 	c.silent = "c"
-	c.newLeader(t)()
+	newLeader(t, c)()
 
 	c.state.Inherited = false // the feature level rises
-	count := c.newLeader(t)
+	count := newLeader(t, c)
 	count()
 	c.state.Count, c.state.Pending = state.StoredCount{}, state.ListPending{} // all keys are deleted
 	count()
@@ -85,5 +85,24 @@ func TestFirstCountOutlastsUpgrade(t *testing.T) {
 	count()
 	if s := c.state; !s.Pending.Equal(state.ListPending{}) || len(s.Count.Counted) != 3 || len(s.Agreed.Peers) != 5 {
 		t.Errorf("when all report: %+v", s)
+	}
+}
+
+// fullCluster has no room for contests.
+type fullCluster struct{ *outdatedCluster }
+
+func (c fullCluster) CommitCount(ctx context.Context, from Replicated, list *peers.Peers, count state.ListCount, pending state.ListPending) error {
+	if len(from.Count.Contested)+len(count.Contested) > 0 {
+		return ErrCountRefused
+	}
+	return c.outdatedCluster.CommitCount(ctx, from, list, count, pending)
+}
+
+func TestEditAppliesWithoutRoomForContests(t *testing.T) {
+	c := fullCluster{newOutdatedCluster(false)}
+	c.state.Agreed, c.silent = listOf("a b c k=v"), "c"
+	newLeader(t, c)()
+	if s := c.state; !Same(s.Agreed, listOf("a b c")) || s.Count.Revision != 1 {
+		t.Errorf("got %+v", s)
 	}
 }

@@ -18,6 +18,9 @@ import (
 // ErrListChanged is returned by a Cluster if the agreed list or its count has another revision by now.
 var ErrListChanged = errors.New("the agreed peers list has changed")
 
+// ErrCountRefused is wrapped by the error of a Cluster whose limits leave no room for a count.
+var ErrCountRefused = errors.New("kith: store the count of the peers lists")
+
 // ErrNotMember is returned by Cluster.ProposePeers if this node is not a member of a cluster yet.
 var ErrNotMember = errors.New("kith: this node is not a member of a cluster yet")
 
