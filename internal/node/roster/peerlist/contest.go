@@ -138,6 +138,9 @@ func (r *ruling) isOutdated(name string, majority entries, lists []watchedList) 
 	if !contested || version(c, majority[name]) == version(c, r.listed[name]) || mutation.Bug(mutation.VotesUndo) {
 		return false, false
 	}
+	if c.Exact && majority[name].place() != r.listed[name].place() { // the lists that agree on it may differ in descriptions
+		return false, false
+	}
 
 	switch s := r.supportFor(name, majority, lists); {
 	case 2*s.voterEdits > r.seats:

@@ -175,3 +175,21 @@ func TestLargestCountFitsValue(t *testing.T) {
 		t.Errorf("the count has %d bytes; it records the move: %v; the edit applies: %v", len(value), kept, Same(d.list, after))
 	}
 }
+
+// A description that one list has missed does not hold up a move to which each list adds its own time stamp.
+func TestMoveDespiteContestedDescription(t *testing.T) {
+	report := func(list, description string) Report {
+		r := Report{List: listOf(list)}
+		ByName(r.List)["d"].Description = description
+		return r
+	}
+	f := facts{agreed: listOf("a b c d"), voters: []string{"a", "b", "c"}}
+	f.last.Counted = entriesOf(f.agreed).hashes()
+
+	f.reports = map[string]Report{"a": report("a b c d", "1"), "b": report("a b c d", "1"), "c": report("a b c d", "")}
+	f.advance()
+	f.reports["b"], f.reports["c"] = report("a b c d@1", "2"), report("a b c d@1", "3")
+	if d := f.advance(); !sameEndpoint(ByName(d.list)["d"], listOf("d@1").Peers[0]) {
+		t.Errorf("d stays at %s", ByName(d.list)["d"].IPAddr)
+	}
+}
