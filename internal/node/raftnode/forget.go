@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/late"
+	"github.com/kith-go/kith/internal/node/roster/peerlist"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -23,20 +25,26 @@ func (n *Node) ForgetPeers(ctx context.Context, after time.Duration) {
 		case <-ctx.Done():
 			return
 		}
-		status := n.Status()
-		if status.State != "leader" {
+		if n.Status().State != "leader" {
 			clear(gone)
 			continue
 		}
-		voters := make(map[string]bool)
-		for _, m := range status.Members {
-			voters[m.Name] = voters[m.Name] || m.Voter
-		}
-		stays := func(name string) bool { return voters[name] || n.cfg.Alive(name) }
+		stays := staying(n.ListState(), n.cfg.Alive)
 		for _, name := range expired(gone, n.cfg.Peers(), stays, time.Now().Add(-after)) {
 			n.forget(ctx, name, after)
 		}
 	}
+}
+
+// staying returns a function that reports whether a listed peer votes or runs. A renamed member does that
+// under its former name until it restarts.
+func staying(s peerlist.Replicated, alive func(name string) bool) func(name string) bool {
+	isNeeded := func(name string) bool { return slices.Contains(s.Voters, name) || alive(name) }
+	renamed := make(map[string]bool)
+	for former, name := range s.Renamed {
+		renamed[name] = isNeeded(former)
+	}
+	return func(name string) bool { return renamed[name] || isNeeded(name) }
 }
 
 // expired returns the listed peers that have been gone since before limit, and updates gone.
