@@ -153,12 +153,14 @@ func (o *operator) loseLists() {
 
 // writeOldFile gives a machine a file of an earlier day, or none.
 //
-// Part of exclusion 7: that is an edit like any other.
+// Part of exclusion 7: that is an edit like any other. It excuses only the removals that precede it.
 func (o *operator) writeOldFile(m *machine, list *peers.Peers) {
 	o.writeFile(m, list)
 	o.loseLists()
-	for _, name := range names(list) {
-		o.mayReturn[name] = true
+	for _, name := range o.removed {
+		if entry(list, name) != nil {
+			o.mayReturn[name] = true
+		}
 	}
 }
 
