@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -218,18 +219,33 @@ func TestFormerCopyOutlastsAWriteThatCannotFit(t *testing.T) {
 	})
 }
 
+// slowerSum takes so long to encode that two events cause a report.
+type slowerSum int
+
+func (s *slowerSum) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, (*int)(s)) }
+
+func (s *slowerSum) MarshalJSON() ([]byte, error) {
+	time.Sleep(3 * time.Second)
+	return json.Marshal(int(*s))
+}
+
 func TestFormerCopyOutlastsAReport(t *testing.T) {
 	withFormerCopy(t, func(t *testing.T, s *service) {
 		other := s.Node("alpha").Shards("other", 1)
 		var worker sync.WaitGroup
 		worker.Go(func() {
-			_ = other.Run(within(t, 10*time.Second), serveMachine(func(pair *[2]*int, n int) int { *pair = [2]*int{&n, &n}; return 0 }))
+			_ = other.Run(within(t, 40*time.Second), serveMachine(func(sum *slowerSum, n int) int { *sum += slowerSum(n); return 0 }))
 		})
-
-		s.leaveRoom(600) // for the head and the record
-		if _, err := shard.Do[int](t.Context(), other, "", 1); err != nil {
-			t.Fatal(err)
+		add := func() {
+			if _, err := shard.Do[int](t.Context(), other, "", 1); err != nil {
+				t.Fatal(err)
+			}
 		}
+
+		add()
+		time.Sleep(7 * time.Second)
+		s.leaveRoom(350) // for the record, but not for the report
+		add()
 		worker.Wait()
 		s.wantWarnings("former copy")
 	})
