@@ -1,6 +1,7 @@
 package supervise
 
 import (
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,7 +24,9 @@ func TestLocalGroup(t *testing.T) {
 		second.Close() // as by a kill
 
 		const script = 3 * time.Second
-		go standby.IfIdle(func() { time.Sleep(script) })
+		var stopping sync.WaitGroup
+		defer stopping.Wait()
+		stopping.Go(func() { standby.IfIdle(func() { time.Sleep(script) }) })
 		synctest.Wait()
 		began := time.Now()
 		if first.Enter(t.Context()); time.Since(began).Truncate(time.Second) != script {
