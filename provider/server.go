@@ -108,7 +108,7 @@ func (s *Server) serve(name string, handler TaskHandler) (*wire.Server, error) {
 	if err := s.config.validateTask(name); err != nil {
 		return nil, err
 	}
-	return wire.Serve(s.TaskSocketPath(name), accept(handler))
+	return wire.ByUmask.Serve(s.TaskSocketPath(name), accept(handler))
 }
 
 // Stop removes the sockets, and blocks until all tasks in progress have sent their responses and the tracker has
