@@ -88,7 +88,7 @@ func TestShardsJournal(t *testing.T) {
 	if err := shard.Reshard(t.Context(), c.ShardJournals("sums", 3), (*total).add, func(*total, func(string) *total) {}, shard.AllowLoss("state.Sum")); err != nil {
 		t.Fatal(err)
 	}
-	kith("doctor").want(t, exitUnhealthy, "kith shards journal restore sums") // because the API has no token
+	kith("doctor").want(t, exitOK, "kith shards journal restore sums")
 	kith("shards", "journal", "restore", "sums").want(t, exitOK, "for 2 shards")
 	kith("shards", "journal", "restore", "sums").want(t, exitAbsent, "no complete former copy")
 	kith("shards", "journal", "discard", "sums").want(t, exitOK)
