@@ -142,7 +142,7 @@ type Coverage struct {
 
 // coverage reports how much of the cluster was examined. It reports nothing if there are no
 // observers and all nodes were asked. An observer that has not answered is not a problem by itself,
-// because it may have just stopped. If it is running, the findings about its ports say more.
+// because it may have just stopped. If it is running, the findings about connections say more.
 func (d *diagnosis) coverage(c Coverage) {
 	skipped := c.Listed + c.Observers - c.Asked
 	if c.Observers == 0 && skipped <= 0 {
@@ -160,6 +160,19 @@ func (d *diagnosis) coverage(c Coverage) {
 		text += "; observers that have just gone, or receive no messages: " + phrase.Some(c.SilentObservers)
 	}
 	d.fine(aboutFleet, "%s", text)
+}
+
+// stillRunning returns those of the observers that have answered a probe on both ports. So they have
+// not just stopped, and they carry messages.
+func (d *diagnosis) stillRunning(observers []string) (running []string) {
+	for _, n := range d.nodes {
+		for _, p := range n.Peers {
+			if slices.Contains(observers, p.Name) && Answers(p.Control) && Answers(p.Messages) && !slices.Contains(running, p.Name) {
+				running = append(running, p.Name)
+			}
+		}
+	}
+	return running
 }
 
 // untried reports the listed peers that are missing or silent, and whose ports no node has probed.
