@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/engines"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -20,7 +20,7 @@ var hubAddress = transport.Address{Name: "hub", Endpoint: "tcp://10.0.0.1:7318"}
 // withPair runs a test with two connected nodes in virtual time. In a fleet, "edge" is not a hub.
 func withPair(t *testing.T, fleet bool, hub, edge transport.Limits, test func(*testing.T, nodes)) {
 	synctest.Test(t, func(t *testing.T) {
-		network, n := engines.New(t), nodes{}
+		network, n := messagenet.New(t), nodes{}
 		routes := []transport.Route{{Address: network.Address("hub")}, {Address: network.Address("edge"), OnDemand: fleet}}
 		for name, limits := range map[string]transport.Limits{"hub": hub, "edge": edge} {
 			m, err := transport.New(transport.Config{Name: name, Engine: network.Engine(name), Limits: limits})

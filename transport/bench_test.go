@@ -8,17 +8,17 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kith-go/kith/internal/testutil/engines"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
 // pair returns two messengers that are connected.
 func pair(tb testing.TB) (alpha, bravo *transport.Messenger) {
 	tb.Helper()
-	return pairIn(tb, engines.New(tb))
+	return pairIn(tb, messagenet.New(tb))
 }
 
-func pairIn(tb testing.TB, network *engines.Network) (alpha, bravo *transport.Messenger) {
+func pairIn(tb testing.TB, network *messagenet.Network) (alpha, bravo *transport.Messenger) {
 	tb.Helper()
 	var both []*transport.Messenger
 	list := []transport.Address{network.Address("alpha"), network.Address("bravo")}
@@ -125,7 +125,7 @@ func BenchmarkStream(b *testing.B) {
 func BenchmarkCall(b *testing.B) {
 	for _, fleet := range []bool{false, true} {
 		b.Run(fmt.Sprintf("fleet=%t", fleet), func(b *testing.B) {
-			network := engines.New(b)
+			network := messagenet.New(b)
 			alpha, bravo := pairIn(b, network)
 			routes := []transport.Route{{Address: network.Address("alpha"), OnDemand: fleet}, {Address: network.Address("bravo")}}
 			alpha.SetRoutes(routes)

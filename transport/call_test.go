@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/engines"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -37,7 +37,7 @@ func TestMiddlewareSeesCallWithoutNode(t *testing.T) {
 				}
 				m, err := transport.New(transport.Config{
 					Name:    "alpha",
-					Engine:  engines.New(t).Engine("alpha"),
+					Engine:  messagenet.New(t).Engine("alpha"),
 					Callers: []transport.CallerMiddleware{record},
 					Leader:  func(context.Context, string) (string, error) { return "", errNoLeader },
 				})

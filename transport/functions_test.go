@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/engines"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -20,7 +20,7 @@ type nodes map[string]*transport.Messenger
 
 func startNodes(t *testing.T, names ...string) nodes {
 	t.Helper()
-	network, all := engines.New(t), nodes{}
+	network, all := messagenet.New(t), nodes{}
 	var list []transport.Address
 	for _, name := range names {
 		list = append(list, network.Address(name))

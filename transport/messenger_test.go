@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
 func TestConfig(t *testing.T) {
-	engine := func() transport.Engine { return engines.New(t).Engine("here") }
+	engine := func() transport.Engine { return messagenet.New(t).Engine("here") }
 	for want, c := range map[string]transport.Config{
 		"name":      {Engine: engine()},
 		"no engine": {Name: "alpha"},
@@ -31,7 +31,7 @@ func TestConfig(t *testing.T) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}
-	network := engines.New(t)
+	network := messagenet.New(t)
 	m, err := transport.New(transport.Config{Name: "alpha", Engine: network.Engine("here")})
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestMiddleware(t *testing.T) {
 		}
 	}
 	m, err := transport.New(transport.Config{
-		Name: "alpha", Engine: engines.New(t).Engine("here"),
+		Name: "alpha", Engine: messagenet.New(t).Engine("here"),
 		Handlers: []transport.Middleware{serving("h1"), serving("h2")},
 		Callers:  []transport.CallerMiddleware{calling("c1"), calling("c2")},
 	})

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/engines"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -70,7 +70,7 @@ func TestNearest(t *testing.T) {
 
 func startWithEstimates(t *testing.T, estimates map[string]time.Duration, names ...string) nodes {
 	t.Helper()
-	network, all := engines.New(t), nodes{}
+	network, all := messagenet.New(t), nodes{}
 	var list []transport.Address
 	for _, name := range names {
 		list = append(list, network.Address(name))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/testutil/engines"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -66,7 +66,7 @@ func TestMiddlewareKeepsOutcome(t *testing.T) {
 			}
 			m, err := transport.New(transport.Config{
 				Name:    "alpha",
-				Engine:  engines.New(t).Engine("alpha"),
+				Engine:  messagenet.New(t).Engine("alpha"),
 				Callers: []transport.CallerMiddleware{replace},
 			})
 			if err != nil {

@@ -5,14 +5,14 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/kith-go/kith/internal/testutil/engines"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
 // An engine can admit a node that joins before its messenger has listed that node.
 func TestTrafficOfPeerThatIsListedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network, n := engines.New(t), nodes{}
+		network, n := messagenet.New(t), nodes{}
 		list := []transport.Address{network.Address("member"), network.Address("joiner")}
 		for _, a := range list {
 			engine := network.Engine(a.Name)

@@ -9,7 +9,7 @@ import (
 // layers lists the folders of each layer, from the top. A package belongs to the longest folder
 // that contains it, and imports nothing from a layer above its own. ARCHITECTURE.md shows the same.
 var layers = []struct{ name, folders string }{
-	{"programs", "cmd examples tests kithtest internal/testutil/engines"},
+	{"programs", "cmd examples tests kithtest internal/testutil/messagenet"},
 	{"servers", "httpapi metrics forward ratelimit live replica internal/scrape"},
 	{"kith", "."},
 	{"node", "internal/node"},

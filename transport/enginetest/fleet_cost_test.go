@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -83,7 +83,7 @@ func heapBytes() int64 {
 func TestMemoryIsFlatAfterManyJoins(t *testing.T) {
 	long.Costly(t)
 	synctest.Test(t, func(t *testing.T) {
-		f, network := &fleet{T: t}, engines.New(t)
+		f, network := &fleet{T: t}, messagenet.New(t)
 		start := func(name string, onDemand bool) (*fleetNode, transport.Route) {
 			m, err := transport.New(transport.Config{Name: name, Engine: network.Engine(name)})
 			f.must(err)

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/testutil/engines"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/messagenet"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -18,14 +18,14 @@ var _ interface {
 	Stopper
 	Mover
 	Breaker
-} = (*engines.Network)(nil)
+} = (*messagenet.Network)(nil)
 
 // TestContractInVirtualTime runs the suite with the engine zmtp, with and without delay.
 func TestContractInVirtualTime(t *testing.T) {
 	long.Test(t)
 	run := func(t *testing.T, conditions memnet.Conditions, seeds int) {
 		Run(t, Suite{Virtual: true, Seeds: seeds, World: func(t *testing.T) World {
-			network := engines.New(t)
+			network := messagenet.New(t)
 			network.SetDefault(conditions)
 			return network
 		}})

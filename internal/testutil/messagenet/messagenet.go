@@ -1,6 +1,6 @@
-// Package engines runs kith's ZeroMQ engine over a network in memory, for tests of messengers that
+// Package messagenet runs kith's ZeroMQ engine over a network in memory, for tests of messengers that
 // need no node. It works in real and in virtual time.
-package engines
+package messagenet
 
 import (
 	"net/netip"
