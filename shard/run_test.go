@@ -74,6 +74,7 @@ func TestSuccessorsServeAfterKill(t *testing.T) {
 		lost := ownedBy(before, victim)
 		s.Kill(victim)
 		killed := time.Now()
+		time.Sleep(2 * time.Millisecond) // a call that is sent before the reset arrives has an unknown outcome
 
 		set := s.Nodes()[0].Shards(setName, s.count)
 		for _, index := range lost {

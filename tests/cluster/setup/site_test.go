@@ -218,7 +218,7 @@ func (s *site) checkNeverSays(word string) {
 		}
 		time.Sleep(150 * time.Millisecond)
 	}
-	if faults := s.doctor(); strings.Contains(faults, word) {
+	if faults := s.doctor(); strings.Contains(strings.ReplaceAll(faults, "needs no "+word, ""), word) {
 		s.t.Fatalf("doctor says %q:\n%s", word, faults)
 	}
 }
