@@ -31,7 +31,7 @@ const (
 
 // SocketConfig configures a [Socket].
 type SocketConfig struct {
-	Type SocketType
+	Type SocketType // required
 	// ServerKey is the public key of the nodes, and Keys is the client's key pair, as `kith keygen
 	// curve` prints them. Both are zero for a cluster without a key.
 	ServerKey string
