@@ -32,7 +32,8 @@ var faults = []test{
 		h := newBlocker()
 		c.handle(n[1], "hold", h.handle)
 		c.serve(n[1], "quiet", discard(make(chan error, 9)))
-		c.serve(n[0], "quiet", discard(h.ended))
+		fromKilled := make(chan error, 1) // the killed node's handlers may end too, and report to h
+		c.serve(n[0], "quiet", discard(fromKilled))
 		handle, stream := n[0].Peer("bravo"), c.open(n[0], "bravo", "quiet")
 		c.open(n[1], "alpha", "quiet")
 		results := make(chan error, 20)
@@ -55,7 +56,7 @@ var faults = []test{
 		if _, err := stream.Write(make([]byte, 1)); !errors.Is(err, transport.ErrUnreachable) {
 			c.Errorf("the stream to the killed node: %v", err)
 		}
-		if err := <-h.ended; !errors.Is(err, transport.ErrUnreachable) && !errors.Is(err, transport.ErrPeerRestarted) {
+		if err := <-fromKilled; !errors.Is(err, transport.ErrUnreachable) && !errors.Is(err, transport.ErrPeerRestarted) {
 			c.Errorf("the stream from the killed node: %v", err)
 		}
 		_, err := handle.Request(c.ctx(), "hold", nil, transport.FailFast())
