@@ -73,6 +73,10 @@ func TestDamagedIdentityIsNotFresh(t *testing.T) {
 		damaged("a cut", good[:i])
 	}
 	damaged("nothing", nil)
+	flipped := []byte(strings.Replace(string(good), `"format":3`, `"format":1`, 1))
+	if _, err := decodeIdentity(flipped); err == nil || errors.Is(err, errFormat) || FormatOf(flipped) != 0 {
+		t.Errorf("a flipped bit passes for the format of 0.2.0: %v", err)
+	}
 	future := strings.Replace(string(good), `"format":3`, `"format":5`, 1)
 	damaged("a newer format", []byte(future))
 	// Well-formed content that contradicts itself, as a faulty release might write it.

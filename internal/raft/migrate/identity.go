@@ -41,15 +41,6 @@ type member struct {
 	Directory string `json:"directory"` // "" if the member was absent during the bootstrap
 }
 
-// identityFormat returns the version of an identity file, 0 if it cannot be read.
-func identityFormat(content []byte) int {
-	var file struct{ Format int }
-	if json.Unmarshal(content, &file) != nil {
-		return 0
-	}
-	return file.Format
-}
-
 func decodeIdentity(content []byte) (*identity, error) {
 	var file struct {
 		SHA256   string // of Identity without white space

@@ -109,7 +109,7 @@ func (d directory) open() (*identity, error) {
 		return nil, fmt.Errorf("state directory: %w", err)
 	}
 
-	format := identityFormat(content)
+	format := bootstrap.FormatOf(content)
 	if format > oldFormat {
 		return nil, d.explain(d.install(names))
 	}

@@ -137,7 +137,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 func checkOneReleaseRuns(t *testing.T, fs disk.FS, old tree) {
 	t.Helper()
 	now := readTree(t, fs, dir)
-	if identityFormat([]byte(now[identityFile])) > oldFormat {
+	if bootstrap.FormatOf([]byte(now[identityFile])) > oldFormat {
 		return
 	}
 	for path, content := range old {
