@@ -185,10 +185,14 @@ func (o *operator) maySwitchOff(e listEdit, staying []*machine) error {
 		}
 
 		s := node.Status()
-		if strings.Contains(fmt.Sprint(s.Findings, s.Notices), "may be switched off") {
+		removed := func(member kith.ConsensusMember) bool { return slices.Contains(e.remove, member.Name) }
+		text := fmt.Sprint(s.Findings, s.Notices)
+		unnamed := func(member kith.ConsensusMember) bool { // the advice is only about the peers that most lists omit
+			return removed(member) && !strings.Contains(text, "most lists omit "+member.Name+",")
+		}
+		if strings.Contains(text, "may be switched off") && !slices.ContainsFunc(s.Consensus.Members, unnamed) {
 			return nil
 		}
-		removed := func(member kith.ConsensusMember) bool { return slices.Contains(e.remove, member.Name) }
 		if s.Consensus.Leader != "" && !slices.ContainsFunc(s.Consensus.Members, removed) {
 			gone++
 		}
