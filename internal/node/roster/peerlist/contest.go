@@ -73,6 +73,13 @@ func (w watchedList) recorded(c state.Contest) (version string, ok bool) {
 	return version, ok
 }
 
+// leaves reports whether the majority omits this list's peer, or whether the peer's entry is the one that
+// changes. Such a list may never be edited again.
+func (w watchedList) leaves(changing string, majority entries) bool {
+	own, decided := majority[w.name]
+	return w.name == changing || decided && own.hash == ""
+}
+
 // watched returns the lists that contests record. Nodes without a list are left out.
 func (r *ruling) watched() (all []watchedList) {
 	nodes := make(map[string]string)
@@ -115,10 +122,9 @@ func (r *ruling) supportFor(name string, majority entries, lists []watchedList) 
 			now = version(c, w.entries[name])
 		}
 
-		own, decided := majority[w.name]
 		switch {
 		case w.entries == nil && !seen:
-		case now == listed && (w.name == name || decided && own.hash == ""):
+		case now == listed && w.leaves(name, majority):
 			s.upheldByLeavers++
 		case now == listed:
 			s.upheld++

@@ -193,3 +193,36 @@ func TestMoveDespiteContestedDescription(t *testing.T) {
 		t.Errorf("d stays at %s", ByName(d.list)["d"].IPAddr)
 	}
 }
+
+// All lists have had a change. Machines that are rebuilt from an old image then bring back the former list.
+func TestRebuiltMachinesUndoNothing(t *testing.T) {
+	const old, edited = "a b c d e x", "a b c d e"
+	changed := []step{
+		{voters: "a b c d e", lists: "a b c d e: " + edited, want: edited},
+		{voters: "a b c d e", lists: "a b: " + old + "; c d e: " + edited, want: edited},
+	}
+
+	for name, last := range map[string]step{
+		"a stop leaves three voters": {voters: "a b d", lists: "a b: " + old + "; d e: " + edited, want: edited},
+		"two stops":                  {voters: "a b d", lists: "a b: " + old + "; d: " + edited, want: edited},
+		"most members go back":       {voters: "a b d", lists: "a b e: " + old + "; d: " + edited, absent: "x", want: old},
+		"another edit":               {voters: "a b d", lists: "a b: a b c d e x@1; d e: " + edited, absent: "x", want: "a b c d e x@1"},
+	} {
+		t.Run(name, func(t *testing.T) { play(t, facts{agreed: listOf(old)}, append(slices.Clone(changed), last)...) })
+	}
+
+	t.Run("the only voter restarts", func(t *testing.T) {
+		play(t, facts{agreed: listOf("a b")},
+			step{voters: "a", lists: "a b: a b x", absent: "x", want: "a b x"},
+			step{voters: "b", lists: "b: a b", absent: "x", want: "a b x"},
+			step{voters: "b", lists: "a b: a b", absent: "x", want: "a b"},
+		)
+	})
+
+	t.Run("most members have stopped", func(t *testing.T) {
+		play(t, facts{agreed: listOf("a b c d e f g x")},
+			step{voters: "a b c", lists: "a b c d e f g: a b c d e f g", absent: "x", want: "a b c d e f g"},
+			step{voters: "a b c", lists: "a b c: a b c d e f g x", absent: "x", want: "a b c d e f g x"},
+		)
+	})
+}

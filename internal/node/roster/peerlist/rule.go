@@ -16,8 +16,8 @@ import (
 // list is authoritative. The leader compares the voters' lists entry by entry, and finds the
 // version of each entry that a majority has. The result is called the count. The cluster's list
 // changes when the count changes (S18). Commands and joins edit the cluster's list directly, so
-// their edits last until the count changes again. contest.go keeps a change of the voters from
-// undoing either.
+// their edits last until the count changes again. contest.go and former.go keep a change of the
+// voters from undoing either.
 
 const (
 	// A member that most lists omit is removed after runningWait if it is running, and after
@@ -76,6 +76,7 @@ func decide(f facts) decision {
 		Claimed:   make(map[string]string),
 		Commanded: cloned(f.last.Commanded),
 		Contested: cloned(f.last.Contested),
+		Former:    slices.Clone(f.last.Former),
 		Restored:  cloned(f.last.Restored),
 	}
 
@@ -88,6 +89,7 @@ func decide(f facts) decision {
 	r.apply(changes, due, omitted)
 	r.applyClaims()
 	r.reviewContests()
+	r.noteFormer()
 
 	d := decision{
 		list:      f.agreed,
@@ -234,7 +236,7 @@ func (r *ruling) compare(majority entries) (changes entries, omitted []string) {
 			if settled {
 				r.record(name, e)
 			}
-		case outdated: // the nodes report their lists as outdated
+		case outdated, r.minorityReverts(name, majority): // the nodes report their lists as outdated
 		case e.hash == "" && isPeer(name):
 			omitted, r.concerned = append(omitted, name), append(r.concerned, name)
 		case moves && r.objects(name, e):
