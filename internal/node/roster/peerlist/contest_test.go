@@ -212,10 +212,17 @@ func TestRebuiltMachinesUndoNothing(t *testing.T) {
 	}
 
 	t.Run("the only voter restarts", func(t *testing.T) {
+		play(t, facts{agreed: listOf("a b x")},
+			step{voters: "a", lists: "a b: a b", absent: "x", want: "a b"},
+			step{voters: "b", lists: "b: a b x", absent: "x", want: "a b"},
+			step{voters: "b", lists: "a b: a b x", absent: "x", want: "a b x"},
+		)
+	})
+
+	t.Run("most voters remove a new entry", func(t *testing.T) {
 		play(t, facts{agreed: listOf("a b")},
 			step{voters: "a", lists: "a b: a b x", absent: "x", want: "a b x"},
-			step{voters: "b", lists: "b: a b", absent: "x", want: "a b x"},
-			step{voters: "b", lists: "a b: a b", absent: "x", want: "a b"},
+			step{voters: "a", lists: "a: a b; b: a b x", absent: "x", want: "a b"},
 		)
 	})
 

@@ -11,20 +11,15 @@ import (
 // A machine that is rebuilt from an old image gets an old list, long after all lists have had a change.
 // A restart can make a few such machines most of the voters. So the count remembers the version that each
 // change has replaced, and an entry returns to that version only if most members have it.
+// A new entry has replaced nothing, so its removal is an ordinary edit. The veto and the waits protect it.
 
 // maxFormer is how many changes the count remembers.
 const maxFormer = 64
 
 // noteFormer remembers the versions that this decision has replaced in the count.
 func (r *ruling) noteFormer() {
-	if r.last.Counted == nil {
-		return
-	}
-
-	names := maps.Clone(r.last.Counted)
-	maps.Copy(names, r.count.Counted)
 	former := r.count.Former
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for _, name := range slices.Sorted(maps.Keys(r.last.Counted)) {
 		if was := placeOf(r.last.Counted[name]); was != placeOf(r.count.Counted[name]) {
 			former = slices.DeleteFunc(former, func(f state.FormerEntry) bool { return f.Name == name })
 			former = append(former, state.FormerEntry{Name: name, Place: was})
