@@ -48,7 +48,7 @@ type Journal[State, Event any] struct {
 // other effect, and must not call the journal. Calls of apply for one shard never overlap, with one
 // exception: a call that takes a minute counts as a panic, and the journal abandons that call and its
 // copy of the state. If the abandoned call returns after all, later calls in this process get four
-// times as long as it took. Reads and other events wait while apply runs.
+// times as long as it took. Other events wait while apply runs.
 //
 // A load calls apply only for events that an earlier release or an import has stored. The owner
 // saves the resulting state before the first read. If that state does not fit or cannot be encoded as
@@ -141,11 +141,15 @@ func (j *Journal[State, Event]) Append(ctx context.Context, event Event) error {
 const appendOp = "append to journal"
 
 // Read calls fn with the state, which has all events for which Append has returned nil, and only
-// events that are stored. It blocks until the write in flight has ended, if there is one. It does not
-// ask the cluster; after the shard is lost, the state is old.
+// events that are stored. It does not ask the cluster; after the shard is lost, the state is old.
 //
-// Several calls of fn can run at a time, and events wait for them. fn must not change the state,
-// retain its maps, slices or pointers, or call the journal.
+// Read does not wait for a write in flight. fn then gets a copy of the last stored state, which the
+// journal keeps from the first such read on. The exception is a State with a field that has the tag
+// `json:"-"`, or one that is decoded after every write (see [OpenJournal]). Then Read blocks until the
+// write has ended.
+//
+// Several calls of fn can run at a time. Keep fn short, because events and later reads may wait for
+// it. fn must not change the state, retain its maps, slices or pointers, or call the journal.
 func (j *Journal[State, Event]) Read(fn func(state *State)) { j.journal.Read(fn) }
 
 // DeleteJournals deletes the journals of all shards of the set in one change, whatever count they

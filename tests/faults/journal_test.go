@@ -39,6 +39,7 @@ type ledgerView struct {
 	shard int
 	token uint64
 	began int // before it was read
+	ended int // afterwards
 	state sim.Ledger
 }
 
@@ -71,6 +72,7 @@ func (m *journalModel) begin(owned *shard.Shard) (id int, end func(error)) {
 func (m *journalModel) see(owned *shard.Shard, j *shard.Journal[sim.Ledger, int]) {
 	view := ledgerView{shard: owned.Index(), token: owned.Token(), began: m.now()}
 	j.Read(func(state *sim.Ledger) { view.state = slices.Clone(*state) })
+	view.ended = m.now()
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -102,8 +104,17 @@ func (s *shardService) useJournal(ctx context.Context, owned *shard.Shard) (stop
 }
 
 func (s *shardService) appendOnce(ctx context.Context, owned *shard.Shard, j *shard.Journal[sim.Ledger, int]) {
+	var reader sync.WaitGroup
+	defer reader.Wait()
 	ctx, cancel := context.WithTimeout(ctx, s.randomTime(3000))
 	defer cancel()
+
+	delay := s.randomTime([]int{2, 200}[s.random(2)])
+	reader.Go(func() { // meets the write in flight, unless that is quicker
+		if wakeup.Sleep(ctx, delay) {
+			s.journal.see(owned, j)
+		}
+	})
 
 	id, end := s.journal.begin(owned)
 	end(j.Append(ctx, id))
@@ -229,6 +240,15 @@ func (m *journalModel) check(final []sim.Ledger) error {
 	for _, v := range m.views {
 		if all := final[v.shard]; len(v.state) > len(all) || !slices.Equal(v.state, all[:len(v.state)]) {
 			return fmt.Errorf("the owner of shard %d with token %d has seen %v, but the end is %v", v.shard, v.token, v.state, all)
+		}
+
+		if n := len(v.state); n > 0 && m.appends[v.state[n-1]].began > v.ended {
+			return fmt.Errorf("the owner of shard %d with token %d has seen an event before it began: %v", v.shard, v.token, v.state)
+		}
+		for _, earlier := range m.views {
+			if earlier.shard == v.shard && earlier.token <= v.token && earlier.ended < v.began && len(earlier.state) > len(v.state) {
+				return fmt.Errorf("the owner of shard %d with token %d has seen %v, after a read of %v", v.shard, v.token, v.state, earlier.state)
+			}
 		}
 
 		// An owner sees its own events and those of former owners, as soon as they are acknowledged.

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,14 +46,14 @@ func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 }
 
 // attempt applies a batch, and stores its effect. It rejects the events at which the function
-// fails. Readers wait meanwhile. Afterwards the state is equal to the stored state, even if attempt
-// fails.
+// fails. Readers use the view meanwhile. Afterwards the state is equal to the stored state, even if
+// attempt fails.
 func (j *Journal[State, Event]) attempt(batch []*pending[Event]) error {
 	if j.host.Context.Err() != nil {
 		return lost(j.host.Context)
 	}
 
-	j.gate.close()
+	j.gate.close(context.Background())
 	defer j.gate.open()
 
 	for batch = accepted(batch); len(batch) > 0; batch = accepted(batch) {
@@ -119,6 +120,7 @@ func (j *Journal[State, Event]) commit(e encodedState[State], receipts []*receip
 	}
 
 	j.state, j.text = e.state, e.text
+	j.view.publish(j.text, false)
 	j.batches++
 	j.requests.add(receipts)
 	j.reports = append(j.reports, j.host.Reporter.observe(e.took, len(e.text))...)

@@ -5,15 +5,26 @@ import (
 	"sync"
 )
 
-// gate keeps readers out while the state has changes that are not stored yet. Readers that have waited
-// for one write enter before the next. Unlike a mutex, it lets a reader give up. The zero value is
-// open. It is safe for any number of readers and one writer.
+// gate keeps readers out while a state changes. Readers that have waited for one write enter before
+// the next. Unlike a mutex, it lets its callers give up. The zero value is open. It is safe for any
+// number of readers and one writer at a time.
 type gate struct {
 	mu      sync.Mutex
 	inside  int           // readers
 	waiting int           // readers that enter when the gate opens
 	opened  chan struct{} // nil while the gate is open
 	empty   chan struct{} // not nil while the writer waits for readers
+}
+
+// tryEnter is enter that does not block. It returns false if the gate is closed.
+func (g *gate) tryEnter() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if g.opened == nil {
+		g.inside++
+	}
+	return g.opened == nil
 }
 
 // enter blocks until the gate is open. It returns false if ctx ends first. Otherwise call leave.
@@ -54,8 +65,9 @@ func (g *gate) leave() {
 	}
 }
 
-// close makes new readers wait, and blocks until the others have left.
-func (g *gate) close() {
+// close makes new readers wait, and blocks until the others have left. If ctx ends first, it opens
+// the gate again and returns false.
+func (g *gate) close(ctx context.Context) bool {
 	g.mu.Lock()
 	g.opened = make(chan struct{})
 	if g.inside > 0 {
@@ -64,8 +76,15 @@ func (g *gate) close() {
 	empty := g.empty
 	g.mu.Unlock()
 
-	if empty != nil {
-		<-empty
+	if empty == nil {
+		return true
+	}
+	select {
+	case <-empty:
+		return true
+	case <-ctx.Done():
+		g.open()
+		return false
 	}
 }
 
@@ -74,5 +93,5 @@ func (g *gate) open() {
 	defer g.mu.Unlock()
 
 	close(g.opened)
-	g.inside, g.waiting, g.opened = g.waiting, 0, nil
+	g.inside, g.waiting, g.opened, g.empty = g.inside+g.waiting, 0, nil, nil
 }

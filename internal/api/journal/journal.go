@@ -26,9 +26,11 @@ type Journal[State, Event any] struct {
 	changed chan struct{}
 	readers sync.Map // of reader, by name
 
-	// The writer changes the state only while the gate is closed.
+	// The writer changes the state only while the gate is closed. Readers then use the view or, if
+	// there is none, wait.
 	gate  gate
 	state *State
+	view  *view[State] // may be nil
 
 	mu      sync.Mutex // guards the next three fields
 	queue   []*pending[Event]
@@ -88,7 +90,7 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 		return nil, refused(err)
 	}
 
-	j := &Journal[State, Event]{host: host, apply: apply, changed: make(chan struct{}, 1)}
+	j := &Journal[State, Event]{host: host, apply: apply, changed: make(chan struct{}, 1), view: newView[State]()}
 	if err := j.load(ctx, keep); err != nil {
 		host.Guard.unclaim()
 		return nil, refused(err)
@@ -98,10 +100,14 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 		wakeup.Signal(j.changed)
 	}
 
+	if !j.log.hasEvents() {
+		j.view.publish(j.text, true)
+	}
+
 	writer := j.run
 	switch {
 	case j.log.hasEvents():
-		j.gate.close()
+		j.gate.close(context.Background())
 		writer = func() { j.saveReplayed(); j.run() }
 	case !j.log.garbage && !j.log.isSnapshotDue(): // the former owner has left no work
 		return j, nil
@@ -137,10 +143,15 @@ func (j *Journal[State, Event]) load(ctx context.Context, keep Retention) (err e
 // Read is shard.Journal.Read.
 func (j *Journal[State, Event]) Read(fn func(*State)) { j.read(context.Background(), fn) }
 
-// read is Read that returns false, without calling fn, if ctx ends while it waits for a write.
+// read is Read that returns false, without calling fn, if ctx ends while it waits.
 func (j *Journal[State, Event]) read(ctx context.Context, fn func(*State)) bool {
-	if !j.gate.enter(ctx) {
-		return false
+	if !j.gate.tryEnter() {
+		if j.view.read(ctx, fn) {
+			return true
+		}
+		if !j.gate.enter(ctx) {
+			return false
+		}
 	}
 	defer j.gate.leave()
 

@@ -101,6 +101,7 @@ func (j *Journal[State, Event]) saveReplayed() {
 		}
 		return err
 	})
+	j.view.publish(j.text, false)
 }
 
 func (j *Journal[State, Event]) snapshotFailed(err error) {

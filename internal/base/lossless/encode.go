@@ -16,8 +16,9 @@
 // or pointers also need an inspection of the value (inspect.go). If that leaves a doubt, or a part has
 // its own methods, the JSON is decoded and compared with the value (compare.go).
 //
-// unknown.go and defaults.go deal with JSON that another version of a type has written. All functions
-// are safe for concurrent use, and block only in the methods of the value.
+// unknown.go and defaults.go deal with JSON that another version of a type has written. mirror.go
+// keeps a decoded copy of JSON that changes. All functions are safe for concurrent use, and block only
+// in the methods of the value.
 package lossless
 
 import (
