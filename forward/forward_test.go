@@ -57,12 +57,16 @@ func TestOrderlyMove(t *testing.T) {
 			}
 		case "/socket":
 			conn := upgrade(w, r)
-			<-ctx.Done()
-			fmt.Fprint(conn, context.Cause(ctx))
+			defer conn.Close()
 			io.Copy(io.Discard, conn)
+			fmt.Fprint(conn, "reads ended ", ctx.Err())
 		case "/detached":
 			conn := upgrade(w, r)
-			time.AfterFunc(50*time.Millisecond, func() { io.WriteString(conn, "still open") })
+			time.AfterFunc(50*time.Millisecond, func() {
+				defer conn.Close()
+				io.WriteString(conn, "still open")
+				io.Copy(io.Discard, conn)
+			})
 		}
 	}
 
@@ -81,7 +85,7 @@ func TestOrderlyMove(t *testing.T) {
 					wg.Go(func() { s.expect(name, "/short", "200 finished <nil>") })
 					wg.Go(func() { s.expectGet(name, "/events", "200 "+forward.ErrMoved.Error()) })
 					wg.Go(func() { s.expectGet(name, "/deaf", "200", "broken") })
-					wg.Go(func() { s.expect(name, "/socket", "101 "+forward.ErrMoved.Error()) })
+					wg.Go(func() { s.expect(name, "/socket", "101 reads ended <nil>") })
 					wg.Go(func() { s.expect(name, "/detached", "101 still open") })
 				}
 				time.Sleep(100 * time.Millisecond)

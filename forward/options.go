@@ -31,9 +31,10 @@ func MaxForwarded(n int) Option { return func(h *Handler) { h.maxForwarded = n }
 // 504. So does a compressed 200 below 128 bytes, unless it is gzip. A reply that has begun ends normally,
 // as does an event stream that the handler flushes. All other requests get time to finish; see [Handler.Serve].
 //
-// Without the option, or with a nil function, a request is endless once its handler has hijacked the
-// connection, or has begun an event stream in reply to a GET. The function replaces that rule, so
-// include your WebSockets.
+// Without the option, or with a nil function, a request is endless once its handler has begun an event
+// stream in reply to a GET, or has hijacked the connection. Such a socket may have work in progress, so a
+// move first only ends its reads; see [Handler.Serve]. The function replaces both rules, so include the
+// WebSockets whose work may be canceled.
 //
 // The function runs concurrently, on the node that takes a request and on the one that serves it. It
 // sees neither path values nor the values of outer middleware, and must not read the body.

@@ -129,6 +129,7 @@ func (s *server) run() {
 	}
 
 	node := s.front.node
+	drained := time.Now().Add(node.DrainTimeout())
 	if s.front.set != nil && s.ctx.Err() == nil { // a draining shard has its own timeout
 		node.drains.begin(s.hold.Owned, s.hold.ID)
 	} else {
@@ -141,7 +142,7 @@ func (s *server) run() {
 	for calls := s.drain(); len(calls) > 0; calls = s.drain() {
 		now, over := time.Now(), s.calls.Err() != nil
 		for _, c := range calls {
-			if c.interrupt(now, over) {
+			if c.interrupt(now, drained, over) {
 				cuts.Go(c.cutOff)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,14 +90,20 @@ func (x *relay) tunnel() error {
 	if err != nil {
 		return err
 	}
-	if x.seemsEndless(); x.endless {
+	drains := x.front.isEndless == nil
+	if drains {
+		x.endless = true
+		defer x.drainAtStop(conn)()
+	}
+	if x.endless {
 		defer serving.Exempt(x.r.Context())()
 	}
 
 	var up sync.WaitGroup
 	up.Go(func() {
 		early := io.LimitReader(buffers, int64(buffers.Reader.Buffered()))
-		if x.node.buffers.copy(x.stream, io.MultiReader(early, conn)) == nil {
+		err := x.node.buffers.copy(x.stream, io.MultiReader(early, conn))
+		if err == nil || drains && x.node.host.IsStopping() && errors.Is(err, os.ErrDeadlineExceeded) {
 			_ = x.stream.CloseWrite()
 		} else {
 			x.reset() // what has arrived can still be read
@@ -110,6 +117,16 @@ func (x *relay) tunnel() error {
 	x.reset()
 	up.Wait()
 	return nil
+}
+
+// drainAtStop ends the reads from a client when this node begins to leave, so that the handler sees the
+// end of its input. Node.Leave then waits up to the DrainTimeout for the handler's last writes. Call the
+// returned function when the tunnel has ended.
+func (x *relay) drainAtStop(conn net.Conn) (end func() bool) {
+	return x.node.host.AtStop(func() {
+		_ = conn.SetReadDeadline(longAgo)
+		time.AfterFunc(x.node.DrainTimeout(), x.endHop)
+	})
 }
 
 // copy is like io.Copy, but holds a large buffer only while the reads are large.

@@ -88,6 +88,11 @@ var differences = []struct {
 		want:  observations{client: `^400 .*middleware outside of forward.Handler`, middleware: `^400$`},
 	},
 	{
+		// A move first ends the reads of a socket, so its handler can return before its context ends.
+		tests: `_websocket/.*/moves`,
+		want:  observations{moved: `true|false`},
+	},
+	{
 		// When the context ends during RecvMsg, grpc-go sends its own status instead of the handler's.
 		tests: `/grpc_stream/.*/moves`,
 		want:  observations{client: `^\[one\] .*(Canceled|Unavailable|Internal)`},
