@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/kith-go/kith/internal/api/duty"
 	"github.com/kith-go/kith/internal/api/restart"
 	"github.com/kith-go/kith/internal/base/leasectx"
 	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/shard/internal/record"
+	"github.com/kith-go/kith/shard/internal/rules"
 )
 
 // eachCount is the number of shards of Each. It never changes, because all workers must agree on it.
@@ -50,6 +53,14 @@ type Node interface {
 // minute. After three failures in a row, the node's status shows a problem. The problem ends with
 // the key's next change or move, when fn returns nil, or a minute after the last pause.
 //
+// If all keys of a node fail, some of them are tried on other nodes. If they run well there, the
+// node hands over all its keys. It tries one of them again now and then, and is not ready while that
+// key fails. A key that fails everywhere, or a fault that all nodes share, makes no node unready.
+//
+// If a key keeps changing within a second of the start of its call, as when fn writes its own key,
+// the next calls wait up to two seconds, and the node's status has a warning. Calls also start a few
+// at a time; [MaxLoads] sets that pace.
+//
 // The keys are divided among the 256 shards of the set with this name, by [Of]. So other work needs
 // another name: Each fails with [ErrInvalid] if the running workers have another prefix. Every node
 // keeps the names of all keys in memory. Each blocks and fails as [Set.Run] does, and options apply
@@ -62,7 +73,8 @@ func Each[T any](ctx context.Context, node Node, name string, keys *kv.View[T], 
 
 	set := node.Shards(name, eachCount, options...)
 	set.keys = strconv.Quote(keys.Prefix())
-	e := &each[T]{set: set, keys: keys, local: keys.Store().Stale(), fn: fn}
+	set.keyHealth = &keyHealth{keys: make(map[record.KeyID]rules.Key)}
+	e := &each[T]{set: set, keys: keys, local: keys.Store().Stale(), fn: fn, starts: newStartGate(set.maxLoads)}
 	e.failures = restart.NewTracker(set.manager.log, func(key string) string { return fmt.Sprintf("the key %q of %q", key, name) })
 	defer node.AddProblems(e.failures.Problems)()
 
@@ -97,15 +109,21 @@ type each[T any] struct {
 	fn       func(context.Context, string, T) error
 	index    keyIndex
 	failures *restart.Tracker
+	starts   startGate
 }
 
 // keyCall is one call of the function for a key, and the pause after its failure.
 type keyCall struct {
 	entry   kv.Entry
+	id      record.KeyID
+	pace    restartPace
 	cancel  context.CancelCauseFunc
 	stopped func()        // ends the warning that the call does not stop; nil until the call is told to stop
 	done    chan struct{} // closed when the function and the pause have ended
-	failed  bool          // set before done is closed
+
+	// These fields are set before done is closed.
+	began  time.Time // zero if the function was not called
+	failed bool
 }
 
 // runShard runs the keys of a shard until it drains.
@@ -139,17 +157,21 @@ func (e *each[T]) runShard(ctx context.Context, s *Shard) error {
 			if err != nil && !errors.Is(err, kv.ErrNotFound) {
 				return err
 			}
+			last := calls[key]
 			if !e.settle(calls, key, entry) {
 				continue
 			}
 
-			c := &keyCall{entry: entry, done: make(chan struct{})}
+			c := &keyCall{entry: entry, id: keyID(key, entry.Value), done: make(chan struct{})}
+			if last != nil && last.stopped != nil {
+				c.pace = last.pace.next(last.began, time.Now())
+			}
 			calls[key] = c
 			var callCtx context.Context
 			callCtx, c.cancel = leasectx.WithCancelCause(ctx)
 			running.Go(func() {
 				defer bucket.mark(key)
-				e.call(callCtx, key, c)
+				e.call(callCtx, s.Index(), key, c)
 			})
 		}
 	}
@@ -188,17 +210,27 @@ func (e *each[T]) settle(calls map[string]*keyCall, key string, now kv.Entry) (s
 // forget ends the reports about a call that is done.
 func (e *each[T]) forget(key string, c *keyCall) {
 	e.failures.Forget(key)
+	e.set.keyHealth.forget(c.id)
 	if c.stopped != nil {
 		c.stopped()
 	}
 }
 
-// call decodes the value and runs the function, and pauses after a failure. The codec is the
-// program's code too, so its panic is a failure of this key.
-func (e *each[T]) call(ctx context.Context, key string, c *keyCall) {
+// call waits for its turn, decodes the value and runs the function, and pauses after a failure. The
+// codec is the program's code too, so its panic is a failure of this key.
+func (e *each[T]) call(ctx context.Context, index int, key string, c *keyCall) {
 	defer close(c.done)
 	defer c.cancel(nil)
 
+	if c.pace.quick >= restlessAfter {
+		e.set.manager.restless.note(e.set, key)
+	}
+	if pause := time.Until(c.pace.due); pause > 0 && !wakeup.Sleep(ctx, pause) || !e.starts.pass(ctx) {
+		return
+	}
+
+	c.began = time.Now()
+	e.set.keyHealth.begin(c.id, index)
 	err := e.failures.Call(key, func() error {
 		value, err := e.keys.Value(key, kv.OpResult{Found: true, Value: c.entry.Value, Revision: c.entry.Revision})
 		if err != nil || ctx.Err() != nil {
@@ -210,9 +242,15 @@ func (e *each[T]) call(ctx context.Context, key string, c *keyCall) {
 		return e.fn(ctx, key, value)
 	})
 
-	if c.failed = err != nil && ctx.Err() == nil; c.failed {
-		wakeup.Sleep(ctx, e.failures.Failed(key, err))
-	} else {
+	switch {
+	case ctx.Err() != nil:
 		e.failures.Forget(key)
+	case err == nil:
+		e.failures.Forget(key)
+		e.set.keyHealth.finish(c.id)
+	default:
+		c.failed = true
+		e.set.keyHealth.fail(c.id, fmt.Sprintf("key %.100q: %.300s", key, err))
+		wakeup.Sleep(ctx, e.failures.Failed(key, err))
 	}
 }

@@ -132,6 +132,7 @@ func (m *localMember) work() (wake time.Time) {
 		m.checkLeaving(),
 		m.stepParts(),
 		m.checkProgress(),
+		m.reviewKeys(),
 		m.startWaiting(),
 		m.checkProbation(),
 		m.watchQuota(),

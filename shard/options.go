@@ -73,6 +73,9 @@ func LoadTimeout(d time.Duration) Option {
 // minutes. The limit is then 16, plus two for each load in a row that has taken at most 250 ms.
 // Loads that are reported as slow do not count towards this default limit. Functions that call
 // neither method are limited only while they fail.
+//
+// In [Each], MaxLoads paces the starts of the function: at most n calls begin within 20 ms. It never
+// limits how many calls run.
 func MaxLoads(n int) Option {
 	return func(s *Set) {
 		s.maxLoads = n

@@ -37,8 +37,22 @@ func (m *localMember) review() {
 		m.followFailure(g.late[index])
 	}
 
-	if v.Unready && !m.view.IsDrained() {
-		m.unready.Store(new(v.Report.Error))
+	m.storeReadiness()
+}
+
+// failureReport returns the report of the verdict on the worker's keys, if that finds a fault, and
+// otherwise the report on its shards. It also returns whether the node must be unready.
+func (m *localMember) failureReport() (r record.FailureReport, unready bool) {
+	if v := m.keyReview.verdict; v.Report.Failing {
+		return v.Report, v.Unready
+	}
+	return m.progress.verdict.Report, m.progress.verdict.Unready
+}
+
+// storeReadiness passes the verdicts on to Manager.Ready.
+func (m *localMember) storeReadiness() {
+	if r, unready := m.failureReport(); unready && !m.view.IsDrained() {
+		m.unready.Store(new(r.Error))
 	} else {
 		m.unready.Store(nil)
 	}

@@ -28,7 +28,9 @@ type Set struct {
 	group   string // the name of the workers' group, and the subject of calls
 	invalid error  // an invalid argument or option, which all calls return
 
-	keys string // see record.Worker.Keys
+	// Each sets these fields.
+	keys      string // see record.Worker.Keys
+	keyHealth *keyHealth
 
 	routes atomic.Pointer[routes] // nil until the set is known to exist
 
@@ -63,8 +65,15 @@ func (m *Manager) Set(name string, count int, options ...Option) *Set {
 	}
 
 	s.invalid = cmp.Or(checkName(name), checkCount(count), s.invalid)
+	for longest := m.longestDrain.Load(); s.invalid == nil && int64(s.drainTimeout) > longest; longest = m.longestDrain.Load() {
+		m.longestDrain.CompareAndSwap(longest, int64(s.drainTimeout))
+	}
 	return s
 }
+
+// DrainTimeout returns the longest [DrainTimeout] of the sets that this node has opened, 0 if there is
+// none. Package replica logs it as part of the time that a stop can take.
+func (m *Manager) DrainTimeout() time.Duration { return time.Duration(m.longestDrain.Load()) }
 
 // ClientSet is like Set, but for a client of this node. queues is the client's manager of slots.
 // Applications call Client.Shards.
