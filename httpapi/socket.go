@@ -44,7 +44,7 @@ func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 		unix.Close()
 		return fail(err)
 	}
-	return &socket{unix, path, file}, nil
+	return &socket{UnixListener: unix, path: path, file: file}, nil
 }
 
 // socket is a listener of ListenSocket.
@@ -52,6 +52,8 @@ type socket struct {
 	*net.UnixListener
 	path string
 	file fs.FileInfo
+
+	beforeClose func() // may be nil
 }
 
 // Addr implements net.Listener.
@@ -59,6 +61,10 @@ func (s *socket) Addr() net.Addr { return &net.UnixAddr{Name: s.path, Net: "unix
 
 // Close implements net.Listener.
 func (s *socket) Close() error {
+	if s.beforeClose != nil {
+		s.beforeClose()
+	}
+
 	now, missing := os.Lstat(s.path)
 	err := s.UnixListener.Close()
 	if err == nil && missing == nil && os.SameFile(now, s.file) { // a successor may have replaced it

@@ -16,6 +16,8 @@ import (
 func Each[T any](r *Replica, name string, keys *kv.View[T], fn func(ctx context.Context, key string, value T) error, options ...shard.Option) {
 	run := func(ctx context.Context) error { return shard.Each(ctx, r.node, name, keys, fn, options...) }
 
+	r.node.Shards(name, 1, options...) // Wait logs the limit of a stop, which depends on the options
+
 	var other *function
 	r.add("Each", keys == nil || fn == nil, func(origin string) {
 		f := newFunction(origin, run)

@@ -2,13 +2,16 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/base/phrase"
@@ -44,6 +47,28 @@ type ownNode apidir.Entry
 
 // runs reports whether the node accepts connections.
 func (o ownNode) runs() bool { return answers("unix", o.Socket) }
+
+// stops reports whether the node refuses requests because it is stopping. It then serves only its status.
+func (o ownNode) stops() bool {
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", o.Socket) }
+	c := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: 250 * time.Millisecond}
+	reply, err := c.Get("http://localhost/")
+	if err != nil {
+		return false
+	}
+	reply.Body.Close()
+	return reply.StatusCode == http.StatusServiceUnavailable
+}
+
+// withoutStopping returns the nodes that are not stopping, or all nodes if there is no such node.
+func withoutStopping(nodes []ownNode) []ownNode {
+	if len(nodes) > 1 {
+		if working := slices.DeleteFunc(slices.Clone(nodes), ownNode.stops); len(working) > 0 {
+			return working
+		}
+	}
+	return nodes
+}
 
 // String returns its name and its address.
 func (o ownNode) String() string {
@@ -114,7 +139,7 @@ func filter[T any](all []T, keep func(T) bool) []T {
 func chooseNode(all []ownNode, defaultAddr string) (chosen ownNode, ok bool, err error) {
 	primary := filter(all, isPrimary)
 	if running := filter(primary, ownNode.runs); len(running) > 0 {
-		return chooseAmong(running, defaultAddr)
+		return chooseAmong(withoutStopping(running), defaultAddr)
 	}
 
 	// Ignore crashed nodes that had no state directory, because they restart under a new entry.
@@ -130,7 +155,7 @@ func chooseNode(all []ownNode, defaultAddr string) (chosen ownNode, ok bool, err
 		return chosen, false, nil
 	}
 	if len(running) > 0 {
-		return chooseAmong(running, defaultAddr)
+		return chooseAmong(withoutStopping(running), defaultAddr)
 	}
 
 	chosen, ok, err = chooseAmong(primary, defaultAddr) // one may start soon

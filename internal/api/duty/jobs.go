@@ -93,11 +93,16 @@ func (j *Jobs) Await(ctx context.Context) (late []string) {
 		}
 	}
 
+	return j.Names()
+}
+
+// Names returns the sorted names of the jobs that have not ended.
+func (j *Jobs) Names() (names []string) {
 	for _, job := range j.list() {
-		late = append(late, job.name)
+		names = append(names, job.name)
 	}
-	slices.Sort(late)
-	return late
+	slices.Sort(names)
+	return names
 }
 
 func (j *Jobs) list() []*job {

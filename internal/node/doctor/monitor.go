@@ -48,12 +48,14 @@ type Node struct {
 	Edits     *peerlist.Reconciler
 	Shards    interface {
 		TroubledSets() ([]shard.Status, error)
+		RestlessKeys() []shard.RestlessKey
 	}
 	Backups    *autobackup.Scheduler
 	Stragglers *straggler.Tracker
 	Duties     *duty.Host
 
-	Ended      func() error // returns nil until the node begins to close
+	Ended      func() error                          // returns nil until the node begins to close
+	Awaited    func() (work []string, stopping bool) // returns what a stop waits for
 	PeersLists func() (own, agreed, inForce *peers.Peers)
 	Log, DNS   func() []string // return the problems of the log queue and of lookups
 

@@ -30,7 +30,11 @@ type stopState struct {
 func (m *Manager) BeginStop(handled <-chan struct{}) Holders {
 	m.stop.handled.Store(&handled)
 	m.stop.begun.Store(true)
+	return m.Functions()
+}
 
+// Functions returns the slots that have functions.
+func (m *Manager) Functions() Holders {
 	return slices.DeleteFunc(m.slots(), func(s *Slot) bool { return !s.hasFunction() })
 }
 
