@@ -24,8 +24,8 @@ func (c *loopbackConn) Flush() <-chan struct{}            { return flushed() }
 func (m *Messenger) connectToSelf() {
 	p := m.Peer(m.self.Name)
 	there, back := &loopbackConn{}, &loopbackConn{}
-	dialed := newPeerConn(m, there, Remote{Identity: m.self, Dialed: true}, p)
-	accepted := newPeerConn(m, back, Remote{Identity: m.self}, p)
+	dialed := newPeerConn(m, there, Remote{Identity: m.self, Abilities: ownAbilities, Dialed: true}, p)
+	accepted := newPeerConn(m, back, Remote{Identity: m.self, Abilities: ownAbilities}, p)
 	there.other, back.other = accepted, dialed
 	m.loopback, m.subs.own = dialed, accepted
 	dialed.announced.implicit = true

@@ -12,6 +12,11 @@ type Message struct {
 	// Peer is the sender's name; empty if the sender is a client that is not a peer, even if another
 	// node has routed its request. Handlers need not set it in replies.
 	Peer string
+	// Client is the name of the ZeroMQ client that has sent a request, as its key has proved it, even
+	// if another node has routed the request. It is empty if the sender is a node, if the cluster has
+	// no key, or if the routing node's release does not pass names on. So a check of rights must
+	// refuse a request in which both Peer and Client are empty.
+	Client string
 	// Subject is the subject of the request or the topic of the publication. Handlers need not set it in replies.
 	Subject string
 	// Header may be nil. Do not modify the header of a message that you received.

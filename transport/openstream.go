@@ -91,7 +91,7 @@ func (c *peerConn) serveStream(h head) error {
 		c.refuse(kindReset, h.id, statusNoHandler, "")
 		return nil
 	}
-	s := newStream(c, h.id, Message{Peer: c.remote.Name, Subject: service.subject, Header: h.header()})
+	s := newStream(c, h.id, Message{Peer: c.remote.Name, Client: c.remote.Client, Subject: service.subject, Header: h.header()})
 	s.credit = int64(h.value)
 	r := &call{conn: c, service: service, request: s.request, stream: s}
 	r.parent = c.m.handlers

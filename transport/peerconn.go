@@ -35,9 +35,9 @@ type peerConn struct {
 	takesRelayed atomic.Bool             // accepted: the subscriber understands kindRelay
 	hasRelayed   atomic.Bool             // accepted: the peer has sent publications to be passed on
 
-	routed atomic.Int32 // accepted: plain requests in progress in the router
-	expiry expiry       // accepted: the deadlines of plain requests
-	socket subSocket    // accepted: the subscriptions of a SUB socket
+	pacer  pacer     // accepted: the requests of a client
+	expiry expiry    // accepted: the deadlines of plain requests
+	socket subSocket // accepted: the subscriptions of a SUB socket
 
 	gotOneWay lastUse    // accepted: the connection has carried messages from Send
 	unflushed lastUse    // both: this node has sent something that Drain waits for
@@ -201,7 +201,7 @@ func (c *peerConn) Receive(rawHead, body []byte) {
 		if errors.Is(err, errPrefixLimit) {
 			c.reportLimit(h)
 		}
-		if errors.Is(err, errMalformed) && c.remote.Name == "" {
+		if errors.Is(err, errMalformed) && c.isFromClient() {
 			c.warn("dropped a malformed message of a client", "from", c.remote.Endpoint, "error", err,
 				"remedy", "a DEALER sends an empty frame before the subject; see docs/reference/wire.md")
 		}
@@ -250,7 +250,7 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 	case kindRequest, kindSend:
 		return c.serveRequest(h, body)
 	case kindPlainRequest:
-		return c.servePlain(h, body)
+		return c.serveClient(h, body)
 	case kindPlainSubscribe:
 		return c.m.subs.addSocket(c, string(h.subject))
 	case kindPlainUnsubscribe:
@@ -258,9 +258,7 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 	case kindOpen:
 		return c.serveStream(h)
 	case kindCancel:
-		if r, ok := c.serving.find(h.id); ok {
-			r.abandon()
-		}
+		c.cancel(h.id)
 	case kindSubscribe:
 		return c.m.subscribers.subscribe(c, h)
 	case kindUnsubscribe:

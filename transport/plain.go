@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"time"
 
 	"github.com/kith-go/kith/internal/base/outcome"
 )
@@ -19,52 +19,43 @@ const (
 	// routerName is the name of the router's service. It is not registered as a subject, so clients
 	// cannot address the router.
 	routerName = "plain requests"
-	// maxRouted limits the requests that the router has in progress, including requests whose
-	// answers wait for a slow reader. One connection may have maxRoutedEach of them.
-	maxRouted, maxRoutedEach = 16 << 10, 1 << 10
+	// maxRouted limits the requests that the router has in progress. See also maxStarted.
+	maxRouted = 16 << 10
+	// plainTimeout is the time limit of a request without the option timeout. It counts from the
+	// request's start, so a client that reads slowly loses no request to it.
+	plainTimeout = 10 * time.Second
 
-	// subjectRouted marks a request that a node makes for a client; routedHeader has the real
-	// subject. Without this mark, the receiver would mistake the routing node for the sender.
-	subjectRouted = "kith.routed"
-	routedHeader  = "subject"
+	// subjectRouted marks a request that a node makes for a client. Without this mark, the receiver
+	// would mistake the routing node for the sender. The headers have the real subject, and the name
+	// of the client.
+	subjectRouted              = "kith.routed"
+	routedHeader, clientHeader = "subject", "client"
 
 	plainOK = "ok"
 )
 
-// servePlain starts a plain request.
-func (c *peerConn) servePlain(h head, body []byte) error {
-	s := c.m.services.find(h.subject)
-	if len(h.headers) > 0 || s == nil || s.handler == nil || !c.m.prefersOwn(s.subject) {
-		c.newCall(string(h.subject), h, body).toRouter()
+// startPlain passes a plain request to s, the service of its subject, or to the router. s may be nil.
+func (c *call) startPlain(s *service) error {
+	if c.deadline.IsZero() {
+		c.deadline = time.Now().Add(plainTimeout)
+	}
+	if len(c.request.Header) > 0 || s == nil || s.handler == nil || !c.conn.m.prefersOwn(s.subject) {
+		c.toRouter()
 		return nil
 	}
 
-	r := c.newCall(s.subject, h, body)
-	r.plain = true
-	defer c.expireAt(r.deadline) // deferred, so that the timer can find the request
-	return r.admit(s)
+	defer c.conn.expireAt(c.deadline) // deferred, so that the timer can find the request
+	return c.admit(s)
 }
 
 // toRouter passes a plain request to the router, or refuses it. It does not block.
 func (c *call) toRouter() {
-	c.plain = true
-	if c.conn.routed.Add(1) <= maxRoutedEach {
-		_ = c.admit(c.conn.m.router) // after an error, the connection has ended
+	if c.isTooSlow() {
+		c.dismiss(statusClosing, "")
+		c.settle()
 		return
 	}
-
-	c.conn.routed.Add(-1)
-	c.conn.answerPlain(c, &outcome.Error{
-		Err: ErrOverloaded, Outcome: outcome.NotDone, Hint: fmt.Sprintf("this connection has %d routed requests in progress", maxRoutedEach),
-	})
-}
-
-// leaveRouter removes an answered call from its connection's count of routed requests. It does
-// nothing for other calls.
-func (c *call) leaveRouter() {
-	if c.service == c.conn.m.router {
-		c.conn.routed.Add(-1)
-	}
+	_ = c.admit(c.conn.m.router) // after an error, the connection has ended
 }
 
 // answerPlain answers a plain request with an error. It does not block.
@@ -96,8 +87,9 @@ func (c *call) takePlain(p *packet) bool {
 
 	err := decodeError(head{value: p.value, subject: []byte(p.subject)}, p.body)
 	if c.service != c.conn.m.router && (callOptions{}).mayRetry(err) {
-		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size}
+		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size, plain: true}
 		again.parent, again.deadline = c.parent, c.deadline
+		again.charge, c.charge = c.charge, 0
 		again.toRouter()
 	} else {
 		c.conn.answerPlain(c, err)
@@ -108,6 +100,8 @@ func (c *call) takePlain(p *packet) bool {
 // route is the handler of the router. The subject of its reply is the status.
 func (m *Messenger) route(ctx context.Context, r Message) (reply Message, err error) {
 	switch node, set := r.Header["node"], r.Header["shard"]; {
+	case !m.awaitRoutes(ctx):
+		err = notDone(ErrUnreachable, "%s is starting", m.self.Name)
 	case node != "":
 		reply, err = m.Request(ctx, node, r.Subject, r.Body)
 	case set == "":
@@ -124,16 +118,26 @@ func (m *Messenger) route(ctx context.Context, r Message) (reply Message, err er
 	return reply, nil
 }
 
-// isRouted reports whether ctx belongs to a call that the router makes.
-func (m *Messenger) isRouted(ctx context.Context) bool {
-	c, _ := ctx.Value(callKey{}).(*call)
-	return c != nil && c.service == m.router
+// awaitRoutes waits until a starting node knows its peers. It returns false if ctx ends first.
+func (m *Messenger) awaitRoutes(ctx context.Context) bool {
+	return m.config.SetUp == nil || m.poll(ctx, m.hasRoutes.Load)
 }
 
-// requestRouted is like request, for a call that the router makes. The peer's handler sees a client
-// as the sender.
-func (c *peerConn) requestRouted(ctx context.Context, r Message) (a answer, sent bool) {
-	return c.request(ctx, Message{Subject: subjectRouted, Header: Header{routedHeader: r.Subject}, Body: r.Body})
+// routedCall returns the client's request for which the router makes a call with ctx, or nil.
+func (m *Messenger) routedCall(ctx context.Context) *call {
+	if c, _ := ctx.Value(callKey{}).(*call); c != nil && c.service == m.router {
+		return c
+	}
+	return nil
+}
+
+// asRouted returns r in the form in which the router sends it for a client.
+func asRouted(r Message, client string) Message {
+	header := Header{routedHeader: r.Subject}
+	if client != "" {
+		header[clientHeader] = client
+	}
+	return Message{Subject: subjectRouted, Header: header, Body: r.Body}
 }
 
 // plainCodes are the codes of kith's own errors, as in the HTTP API. The first match applies.

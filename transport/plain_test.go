@@ -153,13 +153,13 @@ func TestRoutedCallStaysAClients(t *testing.T) {
 	})
 }
 
-// TestDrainFinishesRoutedCalls: a node that stops passes on the replies that it waits for, and refuses
-// new requests.
-func TestDrainFinishesRoutedCalls(t *testing.T) {
+// TestDrainGoesOnRouting: a node that stops routes requests while it waits for a slow one. It starts
+// no further call of the slow function, which would prolong the stop.
+func TestDrainGoesOnRouting(t *testing.T) {
 	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
-		client := h.engine.open(Remote{})
-		client.callPlain(1, "slow", Header{"node": "bravo"})
-		request := h.lastRequest(subjectRouted)
+		client, bravo := h.engine.open(Remote{}), Header{"node": "bravo"}
+		client.callPlain(1, "slow", bravo)
+		slow := h.lastRequest(subjectRouted)
 
 		drained := make(chan struct{})
 		go func() {
@@ -167,33 +167,148 @@ func TestDrainFinishesRoutedCalls(t *testing.T) {
 			h.Drain(t.Context())
 		}()
 		time.Sleep(500 * time.Millisecond)
-		client.callPlain(2, SubjectPing, nil)
+		client.callPlain(2, "quick", bravo)
+		h.dialed.deliver(kindReply, h.lastRequest(subjectRouted).id, 0, "")
+		client.expectSubjects(t, "ok")
+		client.callPlain(3, "slow", bravo)
 		client.expectSubjects(t, "not done: unreachable")
 		if isClosed(drained) {
 			t.Error("Drain does not wait")
 		}
 
-		h.dialed.deliver(kindReply, request.id, 0, "")
+		h.dialed.deliver(kindReply, slow.id, 0, "")
 		<-drained
 		client.expectSubjects(t, "ok")
+		client.callPlain(4, "quick", bravo)
+		client.expectSubjects(t, "not done: unreachable")
 	})
 }
 
-// TestRouterShares: a client with many slow requests leaves room for others, and gets its own back.
-func TestRouterShares(t *testing.T) {
+// TestStopAnswersUnfinishedRequests: what a drain cannot finish still gets an answer.
+func TestStopAnswersUnfinishedRequests(t *testing.T) {
 	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
-		greedy, other := h.engine.open(Remote{}), h.engine.open(Remote{})
-		for id := range uint64(maxRoutedEach + 1) {
-			greedy.callPlain(id+1, "slow", Header{"node": "bravo"})
-		}
-		greedy.expectSubjects(t, "not done: overloaded")
-		other.callPlain(1, SubjectPing, Header{"node": "alpha"})
-		other.expectSubjects(t, "ok")
+		client := h.engine.open(Remote{})
+		client.callPlain(1, "slow", Header{"node": "bravo"})
 
-		time.Sleep(time.Second)
-		greedy.expectSubjects(t, slices.Repeat([]string{"unknown: timed out"}, maxRoutedEach)...)
-		greedy.callPlain(1, SubjectPing, Header{"node": "alpha"})
-		greedy.expectSubjects(t, "ok")
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		h.Drain(ctx)
+		h.Close()
+		client.expectSubjects(t, "unknown: unreachable")
+	})
+}
+
+// TestStartingNodeRoutesLater: a client that reconnects early is not told that the peers do not exist.
+func TestStartingNodeRoutesLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &fakeEngine{}
+		m, err := New(Config{Name: "alpha", Engine: e, SetUp: t.Context()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer m.Close()
+
+		client := e.open(Remote{})
+		client.callPlain(1, "sum", Header{"node": "bravo"})
+		client.expectSubjects(t)
+
+		m.SetPeers([]Address{{Name: "bravo", Endpoint: "there"}})
+		dialed := e.open(Remote{Name: "bravo", Dialed: true})
+		time.Sleep(10 * time.Millisecond)
+		dialed.expectSubjects(t, subjectRouted)
+	})
+}
+
+// TestClientName: only a key, or a node that announces it, can name the client of a request.
+func TestClientName(t *testing.T) {
+	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
+		callers := make(chan string, 1)
+		h.mustHandle("who", func(_ context.Context, r Message) (Message, error) {
+			callers <- r.Peer + "/" + r.Client
+			return Message{}, nil
+		})
+		expect := func(when, want string) {
+			t.Helper()
+			synctest.Wait()
+			got := "no call"
+			if len(callers) > 0 {
+				got = <-callers
+			}
+			if got != want {
+				t.Errorf("%s: the handler sees %q, want %q", when, got, want)
+			}
+		}
+
+		desk := h.engine.open(Remote{Client: "desk"})
+		desk.callPlain(1, "who", nil)
+		expect("a plain request", "/desk")
+		desk.callPlain(2, "who", Header{"node": "alpha"})
+		expect("routed to this node", "/desk")
+		desk.deliver(kindRequest, 3, 0, "who")
+		expect("a binary request", "/desk")
+		desk.deliver(kindSend, 0, 0, "who")
+		expect("a one-way message", "/desk")
+
+		named := Header{routedHeader: "who", clientHeader: "admin"}
+		routed, _ := packet{kind: kindRequest, id: 4, subject: subjectRouted, header: named}.appendHead(nil)
+		h.engine.open(Remote{Name: "charlie", Abilities: namesClients}).Receive(routed, nil)
+		expect("routed by a peer", "/admin")
+		h.accepted.Receive(routed, nil)
+		expect("routed by a peer of an older release", "/")
+		desk.Receive(routed, nil)
+		expect("a client poses as a router", "no call")
+
+		// The HTTP API and the gateways pass subjects and headers on to Request.
+		if _, err := h.Request(t.Context(), "alpha", subjectRouted, nil, WithHeader(named)); !errors.Is(err, ErrSubject) {
+			t.Errorf("a request to %s: %v", subjectRouted, err)
+		}
+		expect("a program poses as a router", "no call")
+	})
+}
+
+// TestSUBSocketLearnsOfLosses: a socket gets one report of each loss, whatever its prefixes are.
+func TestSUBSocketLearnsOfLosses(t *testing.T) {
+	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
+		sub := h.engine.open(Remote{})
+		for _, prefix := range []string{topicLost, "a", "ab"} {
+			sub.deliver(kindPlainSubscribe, 0, 0, prefix)
+		}
+		synctest.Wait()
+		for _, subscribe := range h.dialed.heads(t) {
+			h.dialed.deliver(kindSubscribed, subscribe.id, 0, "")
+		}
+		expect := func(want ...string) {
+			t.Helper()
+			time.Sleep(100 * time.Millisecond)
+			sub.mu.Lock()
+			defer sub.mu.Unlock()
+			var got []string
+			for _, p := range sub.sent {
+				got = append(got, string(p.Head[fixedHead:])+string(p.Body))
+			}
+			if sub.sent = nil; !slices.Equal(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+
+		h.dialed.deliver(kindLag, 3, 0, "")
+		h.dialed.deliver(kindPublish, 0, 0, topicLost)
+		h.dialed.deliver(kindPublish, 0, 0, "abc")
+		expect(`kith.lost{"peer":"bravo","lost":3}`, "abc")
+
+		sub.set(nil, h.config.Limits.PublishBacklog)
+		h.dialed.deliver(kindPublish, 0, 0, "a1")
+		h.dialed.deliver(kindPublish, 0, 0, "ab2")
+		expect()
+		sub.set(nil, 0)
+		expect(`kith.lost{"peer":"","lost":2}`)
+
+		h.dialed.Closed(ErrUnreachable)
+		expect(`kith.lost{"peer":"bravo","lost":0}`)
+
+		h.Drain(t.Context())
+		h.Close()
+		expect(`kith.lost{"peer":"alpha","lost":0}`)
 	})
 }
 
@@ -214,7 +329,7 @@ func TestSlowSUBSocket(t *testing.T) {
 		slow.set(nil, 0)
 		h.dialed.deliver(kindPublish, 0, 0, "a2")
 
-		fast.expectSubjects(t, "a1", "a2")
-		slow.expectSubjects(t, "a2")
+		fast.expectSubjects(t, "a1", "a2", topicLost, topicLost)
+		slow.expectSubjects(t, "a2", topicLost, topicLost, topicLost)
 	})
 }

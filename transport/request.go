@@ -64,7 +64,7 @@ func (m *Messenger) countFailure(reply Message, err error) (Message, error) {
 
 // intercept passes a request through the middleware to send, whose errors have an outcome.
 func (m *Messenger) intercept(ctx context.Context, peer string, request Message, send Caller) (Message, error) {
-	if m.isRouted(ctx) { // middleware could give a client's request the credentials of this node
+	if m.routedCall(ctx) != nil { // middleware could give a client's request the credentials of this node
 		return send(ctx, peer, request)
 	}
 
@@ -95,13 +95,13 @@ func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message,
 	begun := m.uptime()
 	var a answer
 	var conn *peerConn
+	outgoing := request
+	if routed := m.routedCall(ctx); routed != nil {
+		outgoing = asRouted(request, routed.request.Client)
+	}
 	err = m.call(ctx, peer, failFast, func(c *peerConn) (sent bool, err error) {
 		conn = c
-		if m.isRouted(ctx) {
-			a, sent = c.requestRouted(ctx, request)
-		} else {
-			a, sent = c.request(ctx, request)
-		}
+		a, sent = c.request(ctx, outgoing)
 		return sent, a.err
 	})
 	if err != nil {
@@ -119,6 +119,9 @@ func (m *Messenger) checkMessage(msg Message) error {
 	}
 	if limit := m.config.Limits.Message; len(msg.Body) > limit {
 		return notDone(ErrTooLarge, "%d bytes exceed the limit of %d", len(msg.Body), limit)
+	}
+	if msg.Subject == subjectRouted || msg.Subject == topicLost {
+		return fmt.Errorf("%w: %s is reserved", ErrSubject, msg.Subject)
 	}
 	return checkSubject(msg.Subject, false)
 }

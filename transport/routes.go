@@ -66,6 +66,7 @@ func (m *Messenger) SetRoutes(routes []Route) {
 
 	m.tellEngine(addresses, dial)
 	m.changeLayout(before, next)
+	m.hasRoutes.Store(true)
 }
 
 // withoutRepetitions returns one route for each name. If a name is repeated, its last route is kept,

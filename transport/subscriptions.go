@@ -2,6 +2,7 @@ package transport
 
 import (
 	"math"
+	"slices"
 	"sync"
 )
 
@@ -67,7 +68,11 @@ func (t *subscriptions) add(s *Subscription) error {
 	if t.closed {
 		return ErrClosed
 	}
+	t.addLocked(s)
+	return nil
+}
 
+func (t *subscriptions) addLocked(s *Subscription) {
 	// A new prefix is not established here, even without peers: the routes may not be set yet.
 	if t.index.add(s.prefix, s) {
 		t.announceLocked(s.prefix)
@@ -77,7 +82,6 @@ func (t *subscriptions) add(s *Subscription) error {
 	for _, peer := range t.refusersLocked(s.prefix) {
 		s.push(delivery{lag: &LagError{Peer: peer}})
 	}
-	return nil
 }
 
 func (t *subscriptions) remove(s *Subscription) {
@@ -224,16 +228,20 @@ func (t *subscriptions) deliver(c *peerConn, publisher string, h head, body []by
 	var buffer [16]*Subscription
 	t.mu.RLock()
 	matching := t.index.match(buffer[:0], topic)
+	if len(matching) > 1 {
+		matching = slices.DeleteFunc(matching, (*Subscription).isShadowedLocked)
+	}
 	t.mu.RUnlock()
 	d := delivery{message: Message{Peer: publisher, Subject: topic, Header: h.header(), Body: body}}
 	var forSockets []byte // the head in the form that SUB sockets expect
 	for _, s := range matching {
 		switch {
+		case s.socket != nil && topic == topicLost: // older releases let programs publish it
 		case s.socket != nil:
 			if forSockets == nil {
 				forSockets, _ = packet{kind: kindPublish, subject: topic}.appendHead(make([]byte, 0, fixedHead+len(topic)))
 			}
-			_ = s.socket.sendPublished(Packet{forSockets, body}) // a SUB socket cannot learn of a loss
+			s.socket.publishToSocket(Packet{forSockets, body})
 		case !s.exact || s.prefix == topic:
 			s.push(d)
 		}
@@ -244,8 +252,14 @@ func (t *subscriptions) deliver(c *peerConn, publisher string, h head, body []by
 func (t *subscriptions) deliverLag(peer string, dropped uint64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
+
+	told := map[*peerConn]bool{} // SUB sockets, which may have several prefixes
 	for _, subs := range t.index.byPrefix {
 		for _, s := range subs {
+			if told[s.socket] {
+				continue
+			}
+			told[s.socket] = s.socket != nil
 			s.push(delivery{lag: &LagError{Peer: peer, Lost: dropped}})
 		}
 	}

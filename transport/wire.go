@@ -63,7 +63,7 @@ const (
 // Package peering converts the messages of plain sockets into these packets; see plain.go. These
 // kinds never appear on the wire, where a client's head cannot begin with such a byte.
 const (
-	kindPlainRequest     kind = 32 + iota // as kindRequest, with a time limit; header = node, leader or shard
+	kindPlainRequest     kind = 32 + iota // as kindRequest, but value 0 = plainTimeout; header = node, leader or shard
 	kindPlainSubscribe                    // subject = prefix
 	kindPlainUnsubscribe                  // subject = prefix
 )

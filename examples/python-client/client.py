@@ -7,55 +7,98 @@
     client.py NODE broker ENDPOINT                   passes on the requests that arrive at ENDPOINT
 
 NODE is the message port of any node ("port" in the peers file), such as tcp://127.0.0.1:6000.
-If the cluster has a key, set the variables that `kith keygen curve NAME` prints, and start the
-nodes with KITH_MESSAGE_CLIENTS=NAME. docs/reference/wire.md is the reference.
+For requests, name several with commas between them, so that they go on while one node restarts.
+If the cluster has a key, set the variables that `kith clients add NAME` prints.
+docs/reference/wire.md is the reference.
 """
 import os
 import sys
+import time
 
 import zmq
 
 context = zmq.Context()
 
 
-def connect(kind, node, timeout_ms=-1):
+def connect(kind, nodes, timeout_ms=-1):
     socket = context.socket(kind)
     socket.linger = 0
     socket.immediate = 1  # otherwise a request waits for the node, and runs after its caller has given up
     socket.sndtimeo = socket.rcvtimeo = timeout_ms
+    # Without keepalive, a socket waits for ever after its node has lost power.
+    socket.tcp_keepalive, socket.tcp_keepalive_idle = 1, 10
+    socket.tcp_keepalive_intvl, socket.tcp_keepalive_cnt = 5, 3
+    if kind == zmq.REQ:
+        socket.req_relaxed = socket.req_correlate = 1  # the socket stays usable after a lost answer
     if "KITH_SERVER_KEY" in os.environ:
         socket.curve_serverkey = os.environ["KITH_SERVER_KEY"].encode()
         socket.curve_publickey = os.environ["KITH_CLIENT_KEY"].encode()
         socket.curve_secretkey = os.environ["KITH_CLIENT_SECRET"].encode()
-    socket.connect(node)
+    for node in nodes.split(","):
+        socket.connect(node)
     return socket
 
 
-def call(node, subject, body=b"", *options):
-    req = connect(zmq.REQ, node, 30_000)
-    req.send_multipart([subject, body, *options])
-    status, reply = req.recv_multipart()
+def pauses():
+    """Yields before each attempt, for about ten seconds: long enough for a node to restart."""
+    for pause in [0, 0, 0.01, 0.05, 0.2, 0.5] + [1] * 9:
+        time.sleep(pause)
+        yield
+
+
+def may_retry(status):
+    """A request that is "not done" has not run, so it is safe to send it again. Some would fail again."""
+    return status.startswith(b"not done: ") and status not in (b"not done: invalid", b"not done: too large")
+
+
+def request(req, *frames):
+    """Returns status and body. Raises zmq.Again without an answer: the request may have run then."""
+    for _ in pauses():
+        req.send_multipart(frames)
+        status, reply = req.recv_multipart()
+        if not may_retry(status):
+            break
+    return status, reply
+
+
+def call(nodes, subject, body=b"", *options):
+    status, reply = request(connect(zmq.REQ, nodes, 30_000), subject, body, *options)
     if status != b"ok":
         sys.exit(f"{status.decode()}: {reply.decode(errors='replace')}")
     show(reply)
 
 
-def call_each(node, subject, *bodies):
-    dealer = connect(zmq.DEALER, node, 30_000)
-    for index, body in enumerate(bodies):
-        dealer.send_multipart([b"%d" % index, b"", subject, body])
-    for _ in bodies:  # in any order
-        index, _, status, reply = dealer.recv_multipart()
-        show(index, status, reply)
+def call_each(nodes, subject, *bodies):
+    dealer = connect(zmq.DEALER, nodes, 30_000)
+    pending, refusals = {b"%d" % index: body for index, body in enumerate(bodies)}, []
+    for _ in pauses():
+        for index, body in pending.items():
+            dealer.send_multipart([index, b"", subject, body])
+        refusals = []
+        for _ in range(len(pending)):  # in any order
+            index, _, status, reply = dealer.recv_multipart()
+            if may_retry(status):
+                refusals.append((index, status, reply))
+            else:
+                del pending[index]
+                show(index, status, reply)
+        if not pending:
+            break
+    for refusal in refusals:
+        show(*refusal)
 
 
 def subscribe(node, prefix):
     sub = connect(zmq.SUB, node)
+    sub.subscribe(b"kith.lost")
     sub.subscribe(prefix)
     print("subscribed; waiting for publications", file=sys.stderr)
     while True:
         topic, body = sub.recv_multipart()
-        show(topic, body)
+        if topic == b"kith.lost":
+            print("publications may be missing:", body.decode(), file=sys.stderr)
+        else:
+            show(topic, body)
 
 
 def broker(node, endpoint):

@@ -13,6 +13,9 @@
 //   - A client's frame of more than about 1 MiB gets no answer before its connection closes.
 //   - There is no limit on the number of connections, or on the data that a client sends before it
 //     has authenticated.
+//   - A ROUTER can neither pause nor close a connection. So the node refuses the requests of a client
+//     that is more than Limits.Backlog bytes ahead of its replies, and those of a removed client.
+//     libzmq keeps up to 64 replies for each client beyond that limit.
 //   - A ROUTER does not see the end of a connection. In a fleet, a node needs up to 2.5 seconds to
 //     notice that a caller has crashed. A plain request, or a request through a broker, keeps
 //     running after its client has gone.

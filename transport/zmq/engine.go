@@ -19,8 +19,15 @@ import (
 	"github.com/kith-go/kith/transport/zmtp"
 )
 
-// maxSockets is the maximum number of sockets of a node; each peer needs two.
-const maxSockets = 1 << 14
+const (
+	// maxSockets is the maximum number of sockets of a node; each peer needs two.
+	maxSockets = 1 << 14
+	// maxQueued is how many messages libzmq keeps for an accepted connection. It cannot limit their
+	// bytes, and they are not part of the session's backlog, so the number is far below its default.
+	maxQueued = 64
+	// lastWrites is how long libzmq may write the last answers after the engine has closed.
+	lastWrites = 50 * time.Millisecond
+)
 
 // Engine implements transport.Engine with libzmq. Create one with [New].
 type Engine struct {
@@ -169,7 +176,7 @@ func configure(z *libzmq.Socket) error {
 // configureRouter sets a ZAP domain also without a key, because libzmq then refuses ZMTP 1.0 and 2.0.
 // Otherwise it takes nearly any text for 1.0, and aborts the process if that arrives while the socket closes.
 func (e *Engine) configureRouter(z *libzmq.Socket) error {
-	err := errors.Join(z.SetRouterMandatory(1), z.SetZapDomain(zapDomain))
+	err := errors.Join(z.SetRouterMandatory(1), z.SetSndhwm(maxQueued), z.SetLinger(lastWrites), z.SetZapDomain(zapDomain))
 	if e.cfg.Key.IsZero() {
 		return err
 	}

@@ -35,7 +35,9 @@ func (e *Engine) answer(request [][]byte) []any {
 		id = request[1]
 	}
 	if len(request) == 7 && string(request[0]) == zapVersion && string(request[2]) == zapDomain && string(request[5]) == "CURVE" {
-		if e.node.User(request[6]) != "" {
+		// libzmq does not connect again after a rejection. So a key that may become known gets a
+		// connection, whose messages are refused until then.
+		if e.node.MayKnowLater() || e.node.User(request[6]) != "" {
 			return []any{zapVersion, id, "200", "OK", hex.EncodeToString(request[6]), ""}
 		}
 		e.node.Rejected(request[6], string(request[3]))

@@ -40,10 +40,11 @@ type conn struct {
 
 	wake   chan struct{} // has a value when there is something to write
 	closed atomic.Bool
+	done   chan struct{} // closed when closed is set
 }
 
 func (e *Engine) newConn(tcp net.Conn, dialed bool) *conn {
-	c := &conn{engine: e, tcp: tcp, dialed: dialed, wake: make(chan struct{}, 1)}
+	c := &conn{engine: e, tcp: tcp, dialed: dialed, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	c.in = reader{src: c, limit: maxBuffer}
 	if socket, ok := tcp.(syscall.Conn); ok {
 		setAckTimeout(socket)
@@ -63,7 +64,9 @@ func (c *conn) Wake() { wakeup.Signal(c.wake) }
 
 // Close implements peering.Link.
 func (c *conn) Close() {
-	c.closed.Store(true)
+	if !c.closed.Swap(true) {
+		close(c.done)
+	}
 	c.tcp.SetDeadline(time.Unix(1, 0)) // ends reads and writes
 	c.Wake()
 }
@@ -93,6 +96,10 @@ func (c *conn) Run(s *peering.Session) error {
 	}
 	if s.IsNode() { // the peer's entry may have a host name, which this node resolves only to dial
 		c.engine.limit.Reserve(connlimit.Host(c.tcp.RemoteAddr().String()))
+	}
+
+	if err := s.Established(); err != nil {
+		return err
 	}
 
 	c.out = writer{tcp: c.tcp, session: s, cipher: c.cipher}
@@ -166,6 +173,14 @@ func (c *conn) receive() error {
 			frames++
 		default:
 			frames = 0
+		}
+
+		if resume := c.session.TakePause(); resume != nil {
+			select {
+			case <-resume:
+			case <-c.done:
+				return c.session.Cause()
+			}
 		}
 	}
 }

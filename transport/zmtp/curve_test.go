@@ -178,7 +178,7 @@ func TestNodesAgreeOnAES(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := (&Engine{keys: keys}).newConn(tcp, dialed)
+		c := (&Engine{keys: keys, node: node}).newConn(tcp, dialed)
 		c.session = node.Accept(noLink{}, "")
 		return c
 	}

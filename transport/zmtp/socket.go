@@ -12,7 +12,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-var errClientRejected = fmt.Errorf("%w: the node does not know this client's key; add its name to Config.Messages.Clients",
+var errClientRejected = fmt.Errorf("%w: the node does not know this client's key; see `kith clients add` and Config.Messages.Clients",
 	transport.ErrNotAdmitted)
 
 // SocketType is the type of a [Socket].

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/kith-go/kith/transport"
 )
@@ -14,14 +16,8 @@ const (
 	maxFrames = 64
 	// maxMessage limits the bytes of all frames of a client's message.
 	maxMessage = 2 * MaxFrame
-	// maxUnread is how many bytes of requests and answers a session keeps beyond Setup.MaxBacklog.
-	// If a client exceeds it, the connection ends, because an answer must not be dropped.
-	maxUnread = 64 << 20
-	// smallAnswer is the size up to which an answer is queued even if the backlog is full. All errors
-	// are smaller.
-	smallAnswer = 8 << 10
-	// entryOverhead is about the memory of a request or a waiting answer, beside its frames.
-	entryOverhead = 128
+	// entryOverhead is about the memory of a request or a waiting message, beside its frames.
+	entryOverhead = 192
 	// ownID is a bit that is set in the IDs that a session gives to requests.
 	ownID = 1 << 63
 )
@@ -38,6 +34,7 @@ type client struct {
 	frames [][]byte // the frames of the message that is arriving
 	size   int      // the size of those frames, in bytes
 	head   []byte
+	resume <-chan struct{} // see Pause
 
 	// Session.mu guards the rest.
 	lastID   uint64
@@ -47,6 +44,7 @@ type client struct {
 	envelope Envelope           // the envelope for messages that answer no entry of requests
 	binary   bool               // the client has sent a binary message without a broker
 	quiet    bool               // the client has sent another kind of message, so it expects no heartbeats
+	wrote    time.Time          // see hasStalled
 }
 
 // request says where an answer goes, and in which form.
@@ -121,8 +119,10 @@ func (s *Session) clientMessage(frames [][]byte) error {
 	switch {
 	case !ok:
 		return fmt.Errorf("%w: the envelope exceeds %d bytes", errFrame, maxEnvelope)
-	case e == "" && len(frames[0]) == 0:
-		return errEmptyFrame
+	case e == "" && len(frames[0]) == 0: // the socket has the option ZMQ_PROBE_ROUTER
+		return s.openClient()
+	case e == "" && len(frames) == 1 && frames[0][0] == FrameHello && strings.HasPrefix(s.user, clientUser):
+		return refuse(RefusedIdentity, "the key is that of a client")
 	case e == "" && s.in.receiver == nil && isNodeFrame(frames[0]):
 		return refuseNoHello()
 	}
@@ -134,6 +134,15 @@ func (s *Session) clientMessage(frames [][]byte) error {
 		return s.plainRequest(e, frames)
 	}
 	return s.binaryMessage(e, frames[0], takeBody(frames))
+}
+
+// Established opens the session at once if its key is that of a client, so that the client counts as
+// connected before its first message. Only the receiving goroutine may call it.
+func (s *Session) Established() error {
+	if !strings.HasPrefix(s.user, clientUser) {
+		return nil
+	}
+	return s.openClient()
 }
 
 // openClient opens the session to a client, unless it is open.
@@ -184,9 +193,12 @@ func (s *Session) binaryMessage(e Envelope, head, body []byte) error {
 		c.binary, c.envelope = true, cmp.Or(e, c.envelope)
 	}
 	own, tracked := c.ids[r]
+	unread := s.checkUnreadLocked()
 	s.mu.Unlock()
 
 	switch {
+	case unread != nil:
+		return unread
 	case fromREQ, hasAddress && kind != kindSend && kind != kindCancel, kind == kindRequest && r.id&ownID != 0:
 		if err := transport.CheckRequest(head); err != nil {
 			head = appendHead(nil, kindError, statusNoHandler, []byte("not-a-request"))
@@ -218,11 +230,7 @@ func (s *Session) beginLocked(r request) error {
 		clear(c.ids)
 		c.held = 0
 	}
-
-	if c.held+s.out.bytes[transport.Ordinary]-maxUnread > s.node.setup.MaxBacklog {
-		return fmt.Errorf("%w: the client does not read its answers", transport.ErrOverloaded)
-	}
-	return nil
+	return s.checkUnreadLocked()
 }
 
 // track passes a request to the receiver under an ID of the session.
@@ -262,8 +270,10 @@ func (s *Session) reject(r request, first []byte, cause error) error {
 
 // isAnswer reports whether a packet for a client answers a request with an ID of the session.
 func isAnswer(p transport.Packet) bool {
-	return packetID(p.Head)&ownID != 0 && (p.Head[0] == kindReply || p.Head[0] == kindError)
+	return packetID(p.Head)&ownID != 0 && isReplyOrError(p)
 }
+
+func isReplyOrError(p transport.Packet) bool { return p.Head[0] == kindReply || p.Head[0] == kindError }
 
 // sendLocked queues a packet in the form that the client expects. It drops the answer to a request
 // that a REQ socket has given up.

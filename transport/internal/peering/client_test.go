@@ -91,7 +91,8 @@ func FuzzPlainRequest(f *testing.F) {
 		for _, p := range e.packets {
 			err := transport.CheckRequest(append([]byte{kindRequest}, p.Head[1:]...))
 			hasLimit := !bytes.Equal(p.Head[10:14], make([]byte, 4))
-			if err != nil || !hasLimit || p.Head[0] != kindPlainRequest || string(subjectOf(p.Head)) != subject || string(p.Body) != body {
+			wantsLimit := slices.ContainsFunc(frames[4:], func(option string) bool { return strings.HasPrefix(option, "timeout=") })
+			if err != nil || hasLimit != wantsLimit || p.Head[0] != kindPlainRequest || string(subjectOf(p.Head)) != subject || string(p.Body) != body {
 				t.Fatalf("the messenger got %q: %v", p, err)
 			}
 			e.replyTo(t, p)
@@ -153,6 +154,38 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		e.packets = e.packets[:0]
 	}
 	t.Errorf("the connection stays open with %d bytes waiting", e.Backlog())
+}
+
+// TestProbe: a socket with ZMQ_PROBE_ROUTER begins with an empty message, which gets no answer.
+func TestProbe(t *testing.T) {
+	e := newEnd(t, "bravo", "")
+	e.SetSocketType("REQ")
+	if err := errors.Join(e.putFrames(""), e.putFrames("", "subject", "body")); err != nil {
+		t.Fatal(err)
+	}
+	e.replyTo(t, e.packets[0])
+	if got := e.sent(); len(got) != 1 || !slices.Equal(got[0], []string{"", "ok", "body"}) {
+		t.Errorf("the client got %q", got)
+	}
+}
+
+// TestGreetingAbilities: the greeting of 0.13.0, which ends with the filler, announces nothing.
+func TestGreetingAbilities(t *testing.T) {
+	welcome := Greeting{From: transport.Identity{Name: "alpha"}, Abilities: 1<<63 | 5}
+	hello, ofCluster := welcome, welcome
+	hello.To, ofCluster.To, ofCluster.ClusterID = "bravo", "bravo", "c1"
+
+	for want, frame := range map[Greeting][]byte{
+		welcome: AppendWelcome(nil, welcome), hello: AppendHello(nil, hello), ofCluster: AppendHello(nil, ofCluster),
+	} {
+		if got, err := ParseGreeting(append(frame, "a later field"...)); got != want {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+		want.Abilities = 0
+		if got, err := ParseGreeting(frame[:len(frame)-8]); got != want {
+			t.Errorf("without abilities: got %+v, %v; want %+v", got, err, want)
+		}
+	}
 }
 
 // TestHeartbeatsOnlyToBinaryClients: other clients would take a heartbeat for an answer or a publication.

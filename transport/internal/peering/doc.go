@@ -11,8 +11,8 @@
 //
 //	128 bundle     for each packet: length of the head (2), of the body (4), head, body
 //	129 single     size of the body (4), head; a second frame has the body or its first part
-//	130 hello      version (1), incarnation (8), heartbeat in ms (4), name, receiver, cluster ID, flags (1)
-//	131 welcome    version (1), incarnation (8), heartbeat in ms (4), name, flags (1)
+//	130 hello      version (1), incarnation (8), heartbeat in ms (4), name, receiver, cluster ID, 1 (1), abilities (8)
+//	131 welcome    version (1), incarnation (8), heartbeat in ms (4), name, 1 (1), abilities (8)
 //	132 refusal    Reason (1), text; ends the connection
 //	133 heartbeat
 //	134 ack        bytes received on this connection so far (8), after each quarter of the window
@@ -22,7 +22,9 @@
 //	138 ping
 //	139 pong       answers a ping, behind the packets that wait
 //
-// The flags are always 1. Any message may come between the parts of a bulk body, but only heartbeats
+// A greeting may end before its abilities, which are the bits of transport.Abilities.
+//
+// Any message may come between the parts of a bulk body, but only heartbeats
 // and acks may come between the parts of any other body. A connection ends after a packet above the
 // size limit, or two and a half heartbeat intervals of silence.
 //

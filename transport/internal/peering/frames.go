@@ -16,8 +16,8 @@ import (
 const (
 	FrameBundle   = 128 + iota // packets, as transport.AppendPacket writes them
 	FrameSingle                // size of the body, head; the body, or its first part, is a second frame
-	FrameHello                 // version, incarnation, heartbeat, name, intended receiver, cluster ID
-	FrameWelcome               // version, incarnation, heartbeat, name
+	FrameHello                 // version, incarnation, heartbeat, name, intended receiver, cluster ID, abilities
+	FrameWelcome               // version, incarnation, heartbeat, name, abilities
 	FrameRefusal               // reason, text
 	FrameBeat                  // heartbeat
 	FrameAck                   // number of bytes received on this connection
@@ -35,9 +35,10 @@ func hasBody(kind byte) bool {
 }
 
 const (
-	// wireVersion is part of hello and welcome. Later versions may append fields to them. Release
-	// 0.13.0 appends the byte 1, which has no meaning.
+	// wireVersion is part of hello and welcome. Later versions may append fields to them.
 	wireVersion = 1
+	// filler precedes the abilities. It has no meaning, but ends the greeting of release 0.13.0.
+	filler = 1
 	// MaxName is the maximum length of a name in a greeting, in bytes.
 	MaxName = 255
 )
@@ -69,17 +70,22 @@ type Greeting struct {
 	Heartbeat time.Duration // milliseconds on the wire
 	To        string        // empty in a welcome
 	ClusterID string        // the sender's; empty in a welcome, and without a cluster
+	Abilities transport.Abilities
 }
 
 // AppendHello appends a hello to dst.
 func AppendHello(dst []byte, g Greeting) []byte {
 	dst = appendName(appendGreeting(dst, FrameHello, g), g.To)
-	return appendName(dst, g.ClusterID)
+	return appendAbilities(appendName(dst, g.ClusterID), g)
 }
 
 // AppendWelcome appends a welcome to dst.
 func AppendWelcome(dst []byte, g Greeting) []byte {
-	return appendGreeting(dst, FrameWelcome, g)
+	return appendAbilities(appendGreeting(dst, FrameWelcome, g), g)
+}
+
+func appendAbilities(dst []byte, g Greeting) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, filler), uint64(g.Abilities))
 }
 
 func appendGreeting(dst []byte, kind byte, g Greeting) []byte {
@@ -106,10 +112,17 @@ func ParseGreeting(frame []byte) (g Greeting, err error) {
 	rest := frame[14:]
 	if g.From.Name, rest, err = cutName(rest); err == nil && frame[0] == FrameHello {
 		g.To, rest, err = cutName(rest)
-		g.ClusterID, _, _ = cutName(rest) // it may be empty
+		if len(rest) > 0 && rest[0] == 0 { // no cluster ID
+			rest = rest[1:]
+		} else {
+			g.ClusterID, rest, _ = cutName(rest)
+		}
 	}
 	if err != nil {
 		return Greeting{}, err
+	}
+	if len(rest) >= 1+8 {
+		g.Abilities = transport.Abilities(binary.BigEndian.Uint64(rest[1:]))
 	}
 	return g, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/transport"
 )
 
 const (
@@ -32,6 +33,7 @@ const (
 // concurrent use.
 type keyring struct {
 	cluster clusterkey.Key
+	added   transport.Clients // the clients with keys of their own; may be nil
 
 	mu         sync.Mutex
 	users      map[string]string   // by public key
@@ -99,6 +101,17 @@ func (r *keyring) remove(user string) {
 
 // user returns the owner of a public key, or "".
 func (r *keyring) user(key []byte) string {
+	if user := r.derivedUser(key); user != "" || r.added == nil {
+		return user
+	}
+	if name := r.added.NameOf(key); name != "" {
+		return clientUser + name
+	}
+	return ""
+}
+
+// derivedUser is user for the keys that follow from the cluster key.
+func (r *keyring) derivedUser(key []byte) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.users[string(key)] == "" {
@@ -164,7 +177,7 @@ func (r *keyring) reject(key []byte, from string) {
 func (r *keyring) warn(log *slog.Logger) {
 	if from, found := r.takeStranger(); found {
 		log.Warn("rejected unknown key on the message port", "from", from,
-			"remedy", "name a client in $KITH_MESSAGE_CLIENTS or Config.Messages.Clients, and a node in the peers list", "note", "suppressing repeats for 1m")
+			"remedy", "admit a client with `kith clients add` or $KITH_MESSAGE_CLIENTS, and a node with the peers list", "note", "suppressing repeats for 1m")
 	}
 }
 
@@ -187,8 +200,10 @@ func (r *keyring) takeStranger() (from string, found bool) {
 		}
 	}
 
-	for _, e := range r.rejected {
-		if isDue(e) {
+	for key, e := range r.rejected {
+		if r.added != nil && r.added.NameOf([]byte(key)) != "" {
+			delete(r.rejected, key)
+		} else if isDue(e) {
 			clear(r.rejected)
 			r.quietUntil = now.Add(warnEvery)
 			return e.from, true

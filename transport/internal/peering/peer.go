@@ -43,6 +43,7 @@ type peer struct {
 	name, endpoint string
 	ctx            context.Context // ends when this endpoint is not to be dialed any more
 	stop           context.CancelFunc
+	seen           chan struct{} // has a value if the peer has dialed this node; nil without ctx
 }
 
 func (p *peer) keepConnected() {
@@ -58,7 +59,12 @@ func (p *peer) keepConnected() {
 		} else if p.ctx.Err() == nil {
 			p.node.setup.OnDialError(p.name, unreachable(err))
 		}
-		backoff.Sleep(p.ctx)
+
+		select {
+		case <-time.After(retry.Jitter(backoff.Next())):
+		case <-p.seen: // the peer is back, and must learn of this node's subscriptions before it publishes
+		case <-p.ctx.Done():
+		}
 	}
 }
 
@@ -80,7 +86,7 @@ func (p *peer) connect(addresses []string) (opened bool, err error) {
 func (p *peer) run(c Connection) (opened bool, err error) {
 	s := p.node.newSession(c, p.endpoint)
 	s.dialed = p.name
-	hello := Greeting{From: p.node.setup.Self, Heartbeat: p.node.heartbeat, To: p.name}
+	hello := Greeting{From: p.node.setup.Self, Heartbeat: p.node.heartbeat, To: p.name, Abilities: p.node.setup.Abilities}
 	if cluster := p.node.setup.Cluster; cluster != nil {
 		hello.ClusterID = cluster.ClusterID()
 	}

@@ -2,7 +2,6 @@ package peering
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -15,9 +14,6 @@ import (
 
 // A plain request has the frames subject, body and options, and its answer has a status and a body.
 // This file turns such a request into a packet; transport/plain.go serves the packet.
-
-// defaultTimeout is the time limit of a plain request without the option timeout.
-const defaultTimeout = 10 * time.Second
 
 // The statuses of plain requests that do not reach the messenger.
 const (
@@ -66,7 +62,7 @@ func appendPlainHead(dst, subject []byte, options [][]byte) ([]byte, error) {
 		}
 	}
 
-	millis := min(max(cmp.Or(timeout, defaultTimeout).Milliseconds(), 1), math.MaxUint32)
+	millis := min(max(timeout.Milliseconds(), min(int64(timeout), 1)), math.MaxUint32) // 0 only without the option
 	dst = appendHead(dst, kindPlainRequest, uint32(millis), subject)
 	if receiver != nil {
 		dst = appendText(appendText(dst, receiverKind), receiver)

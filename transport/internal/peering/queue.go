@@ -57,7 +57,11 @@ type Message struct {
 }
 
 // sizes counts the bytes of packets, by class.
-type sizes [transport.Bulk + 1]int
+type sizes [upkeep + 1]int
+
+// upkeep is not a class, and not part of the total. It counts a client's answers as if each was a
+// refusal; see checkUnreadLocked.
+const upkeep = transport.Bulk + 1
 
 func (s *sizes) total() int {
 	return s[transport.Ordinary] + s[transport.Published] + s[transport.Bulk]
@@ -89,6 +93,7 @@ type queue struct {
 	acked      uint64    // how much of sent the peer has acknowledged
 	senders    int       // calls of Send since the last call of next
 	concurrent int       // above 0 while several goroutines send; see concurrentBatches
+	progressed bool      // a batch has been sent since hasStalled last looked
 	busy       bool      // the engine knows that there are messages
 	stalled    bool      // the next message does not fit into the window
 }
@@ -128,9 +133,10 @@ func (q *queue) add(class transport.Class, p transport.Packet, copied *[]byte) {
 // that copy of the head.
 func (q *queue) addForClient(class transport.Class, e Envelope, p transport.Packet, copied *[]byte) (first []byte) {
 	m := Message{Envelope: e, Body: p.Body, Two: true, copied: copied}
-	m.size[class] = p.Size()
-	if e != "" {
-		m.size[class] += len(e) + entryOverhead
+	m.size[class] = p.Size() + len(e) + entryOverhead
+	if class != transport.Published {
+		m.size[upkeep] = len(e) + entryOverhead + min(p.Size(), refusalSize)
+		q.bytes[upkeep] += m.size[upkeep]
 	}
 	q.bytes[class] += m.size[class]
 	q.mixed += m.size[transport.Bulk]
@@ -217,6 +223,7 @@ func (q *queue) next() (batch []Message) {
 
 // done releases the memory of a batch that has been sent.
 func (q *queue) done(batch []Message) {
+	q.progressed = q.progressed || len(batch) > 0
 	for i := range batch {
 		m := &batch[i]
 		for class, size := range m.size {

@@ -1,6 +1,7 @@
 package peering
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -43,12 +44,13 @@ type Session struct {
 
 	client client // unused if the other end is a node
 
-	mu     sync.Mutex // guards the fields below
-	out    queue
-	cause  error // why the session ended; nil until then
-	isOpen bool
-	remote transport.Identity // zero for clients
-	beat   time.Duration      // the longer one of both sides' heartbeat intervals
+	mu            sync.Mutex // guards the fields below
+	out           queue
+	cause         error // why the session ended; nil until then
+	isOpen        bool
+	stillAdmitted func() bool        // nil unless the key is that of a client
+	remote        transport.Identity // zero for clients
+	beat          time.Duration      // the longer one of both sides' heartbeat intervals
 }
 
 func (n *Node) newSession(link Link, endpoint string) *Session {
@@ -103,8 +105,23 @@ func (s *Session) Remote() (id transport.Identity, open bool) {
 // Authenticate records the public key that the other end of an accepted connection has proved to have. It
 // reports whether that key may connect.
 func (s *Session) Authenticate(key []byte) bool {
-	s.user = s.node.User(key)
-	return s.user != ""
+	user := s.node.User(key)
+	s.user = user
+	if strings.HasPrefix(user, clientUser) {
+		key = bytes.Clone(key)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.stillAdmitted = func() bool { return s.node.User(key) == user }
+	}
+	return user != ""
+}
+
+// isRemovedClient reports whether the key of a client is no longer admitted.
+func (s *Session) isRemovedClient() bool {
+	s.mu.Lock()
+	stillAdmitted := s.stillAdmitted
+	s.mu.Unlock()
+	return stillAdmitted != nil && !stillAdmitted()
 }
 
 // IsNode reports whether the key that Authenticate has accepted belongs to a peer.
@@ -244,7 +261,12 @@ func (s *Session) opened(g Greeting) error {
 	if err := s.node.register(s, g); err != nil {
 		return err
 	}
-	s.in.receiver = s.node.setup.OnOpen(s, transport.Remote{Identity: g.From, Endpoint: s.endpoint, Dialed: s.dialed != ""})
+
+	remote := transport.Remote{Identity: g.From, Abilities: g.Abilities, Endpoint: s.endpoint, Dialed: s.dialed != ""}
+	if name, ok := strings.CutPrefix(s.user, clientUser); ok {
+		remote.Client = name
+	}
+	s.in.receiver = s.node.setup.OnOpen(s, remote)
 	return nil
 }
 
@@ -257,7 +279,7 @@ func (s *Session) setOpen(g Greeting) (wake bool) {
 	defer s.mu.Unlock()
 	s.isOpen, s.remote, s.beat = true, g.From, max(g.Heartbeat, s.node.heartbeat)
 	if g.From.Name != "" && s.dialed == "" {
-		welcome := Greeting{From: s.node.setup.Self, Heartbeat: s.node.heartbeat}
+		welcome := Greeting{From: s.node.setup.Self, Heartbeat: s.node.heartbeat, Abilities: s.node.setup.Abilities}
 		s.out.urgent = append(s.out.urgent, Message{Frame: AppendWelcome(make([]byte, Headroom), welcome)})
 	}
 	return s.out.claim()
@@ -269,13 +291,18 @@ func (s *Session) pulse(paused, probe bool) {
 	peer, open := s.Remote()
 	silent := time.Since(s.node.started) - time.Duration(s.heard.Load())
 	switch {
+	case s.isRemovedClient():
+		s.End(errClientRemoved)
+		return
 	case !open:
 		if s.dialed != "" && silent > s.node.late.With(s.dialed).Allow(GreetTimeout, late.Handshake) {
 			s.End(errSilent)
 		}
 		return
 	case peer.Name == "":
-		if probe {
+		if s.hasStalled(paused) {
+			s.End(errUnread)
+		} else if probe {
 			s.probe()
 		}
 		return

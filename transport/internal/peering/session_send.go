@@ -19,7 +19,7 @@ func (s *Session) SendClass(class transport.Class, p transport.Packet) error {
 		return s.send(class, nil, p)
 	}
 
-	if s.isFull(s.ClassBacklog(class), p.Size()) && p.Size() <= s.node.setup.MaxPacket {
+	if !s.mustQueue(p) && s.isFull(s.ClassBacklog(class), p.Size()) && p.Size() <= s.node.setup.MaxPacket {
 		return transport.ErrFull // without the cost of a copy
 	}
 	copied := s.node.bodies.copy(p.Body)
@@ -29,6 +29,10 @@ func (s *Session) SendClass(class transport.Class, p transport.Packet) error {
 func (s *Session) isFull(backlog, size int) bool {
 	return backlog > 0 && backlog+size > s.node.setup.MaxBacklog
 }
+
+// mustQueue reports whether a packet answers a client. The messenger limits such packets before their
+// requests start, so that no handler waits for room.
+func (s *Session) mustQueue(p transport.Packet) bool { return s.out.toClient && isReplyOrError(p) }
 
 // send queues packets. If copied is not nil, there is only one packet, and copied holds its body.
 func (s *Session) send(class transport.Class, copied *[]byte, packets ...transport.Packet) error {
@@ -41,8 +45,7 @@ func (s *Session) send(class transport.Class, copied *[]byte, packets ...transpo
 	}
 
 	return s.change(func(q *queue) error {
-		mustQueue := q.toClient && len(packets) == 1 && size <= smallAnswer && isAnswer(packets[0])
-		if !mustQueue && s.isFull(q.bytes[class], size) {
+		if s.isFull(q.bytes[class], size) && (len(packets) != 1 || !s.mustQueue(packets[0])) {
 			return transport.ErrFull
 		}
 		for _, p := range packets {

@@ -229,7 +229,7 @@ func TestGreetings(t *testing.T) {
 	if got, err := ParseGreeting(AppendWelcome(nil, want)); got != want || err != nil {
 		t.Errorf("welcome: %+v, %v", got, err)
 	}
-	for n := range len(hello) - 1 { // the cluster ID is not required
+	for n := range len(hello) - 1 - 9 { // the cluster ID and the abilities are not required
 		if _, err := ParseGreeting(hello[:n]); !errors.Is(err, errFrame) {
 			t.Errorf("the first %d bytes: %v", n, err)
 		}
