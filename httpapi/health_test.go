@@ -146,7 +146,7 @@ func TestReadyzShowsErrorsOnlyWithToken(t *testing.T) {
 			}
 		}
 
-		if findings := fmt.Sprint(node.Status().Findings); !strings.Contains(findings, "cache: private") {
+		if findings := fmt.Sprint(node.Status().Findings); !strings.Contains(findings, `"cache" fails: private`) {
 			t.Errorf("the status has %s", findings)
 		}
 	})

@@ -145,7 +145,11 @@ func (a *app) printFindings(findings []client.Finding) {
 	})
 	t := newTable()
 	for _, f := range findings {
-		t.add(cell{f.Level, styles[f.Level]}, cell{f.About, strong}, f.Text)
+		lines := a.findingLines(f)
+		t.add(cell{f.Level, styles[f.Level]}, cell{f.About, strong}, lines[0])
+		for _, command := range lines[1:] {
+			t.add("", "", cell{command, strong})
+		}
 	}
 	a.printTable(t)
 }

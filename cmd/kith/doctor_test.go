@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -49,7 +50,9 @@ func TestDoctor(t *testing.T) {
 	if strings.Contains(r.out, "warning") {
 		t.Errorf("a warning:\n%s", r.out)
 	}
-	f.checkup.Faults = []string{"its state is lost"}
+	f.checkup.Status.Findings = []kithtype.Finding{ // as 0.13.0 sends it
+		{Level: "problem", About: "nodes", Code: "node-out", Subject: "alpha", Text: "its state is lost", Cause: "its state is lost"},
+	}
 	api = serveNode(t, f)
 	r = cli(t, "doctor", "--api", api).want(t, exitUnhealthy)
 	if !strings.HasPrefix(r.out, "problem  nodes") || !strings.Contains(r.out, "alpha: its state is lost") {
@@ -135,13 +138,13 @@ func TestDoctorFindsSickNode(t *testing.T) {
 	charlie.Kill()
 	charlie.wait(t)
 	diagnose("charlie does not run: nothing listens at ", false)
-	diagnose("if one more voter fails, writes stop; not answering: charlie", false)
+	diagnose("charlie is not answering; if one more voter fails, writes stop", false)
 	wait.Until(t, "the timeline has the failure", func() bool {
 		return strings.Contains(cli(t, "events", "--api", api).out, "charlie does not answer any more")
 	})
 
 	cli(t, "keygen", "--output", filepath.Join(dir, "other")).want(t, exitOK)
 	agent("charlie", "--key-file", "other").ready(t)
-	diagnose("has another cluster key than alpha and bravo: copy the right one with `scp ", false)
+	diagnose("has another cluster key than alpha and bravo. Restart the node there after you have copied the right key with: `scp ", false)
 	cli(t, "doctor", "--api", ports.Addr(t), "--peers", file).want(t, exitUnhealthy, "charlie at ", "has another cluster key than ")
 }

@@ -25,7 +25,7 @@ func TestPageFollowsFindings(t *testing.T) {
 		t.Fatal(err)
 	}
 	page.awaitText("#verdict", "needs attention")
-	page.awaitText("#findings", "not ready: cache: empty")
+	page.awaitText("#findings", `"cache" fails: empty`)
 	page.screenshots("unready")
 
 	checkRawError(page)

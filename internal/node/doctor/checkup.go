@@ -70,9 +70,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 func (m *Monitor) settledFacts(ctx context.Context) *health.Node {
 	for began := time.Now(); ; {
 		f := m.facts()
-		c := judge(f)
-		aboutOthers := func(problem string) bool { return !slices.Contains(c.Faults, problem) }
-		if !slices.ContainsFunc(c.Status.Problems, aboutOthers) {
+		if !health.Diagnose(health.Facts{Node: f}).HasProblemWithOthers() {
 			return f
 		}
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/probe"
+	"github.com/kith-go/kith/internal/node/health"
 )
 
 // minPatience is how long a probe must have waited to show that a check hangs.
@@ -48,13 +49,13 @@ func (s *Conditions) Add(name string, check func() error) (remove func()) {
 func (s *Conditions) Unmet(ctx context.Context) []error { return checkAll(ctx, s.list()) }
 
 // failures describes the conditions that have failed their last check. It does not block.
-func (s *Conditions) failures() (texts []string) {
+func (s *Conditions) failures() (failed []health.FailedCheck) {
 	for _, c := range s.list() {
 		if text := c.failure.Load(); text != nil {
-			texts = append(texts, *text)
+			failed = append(failed, health.FailedCheck{Name: c.name, Error: *text})
 		}
 	}
-	return texts
+	return failed
 }
 
 // recheck runs the checks that have failed again, so that a failure ends without another probe.
@@ -95,9 +96,8 @@ func (c *condition) run(ctx context.Context) error {
 		return nil
 	}
 
-	err = &probe.CheckError{Name: c.name, Err: err}
 	if !errors.Is(err, errNoAnswer) || time.Since(began) >= minPatience {
 		c.failure.Store(new(err.Error()))
 	}
-	return err
+	return &probe.CheckError{Name: c.name, Err: err}
 }

@@ -78,12 +78,12 @@ func (d *diagnosis) connections(silent []string) {
 		switch {
 		case slices.ContainsFunc(troubled, toIt):
 		case d.isLate(name):
-			d.add(noCheckup, name, "%s has sent no checkup in time: its processors are busy, and kith runs %v late there",
-				name, d.late[name].Round(10*time.Millisecond)).
-				remedy("; run `kith status` there")
+			d.add(noCheckup, name, "%s has sent no checkup in time", name).
+				because(fmt.Sprintf("its processors are busy, and kith runs %v late there", d.late[name].Round(10*time.Millisecond))).
+				remedy("on that machine, run").run("kith status")
 		case slices.ContainsFunc(views, toIt):
 			d.add(noCheckup, name, "%s runs and has sent no checkup", name).
-				remedy(": run `kith status` there, and see its log; its disk may hang, or its release is too old")
+				remedy("its disk may hang, or its release is too old; on that machine, read the log and run").run("kith status")
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (d *diagnosis) views() (views []view) {
 		n := &d.nodes[i]
 		if others := n.keyDiffers(); len(others) > 1 { // this node has the wrong key, not its peers
 			d.add(keyMismatch, n.Status.Name, "%s has another cluster key than %s", n.Status.Name, phrase.Some(others)).
-				remedy(": %s, and restart the node", n.takeKey())
+				remedy("%s, and restart the node", n.takeKey())
 			continue
 		}
 
@@ -144,7 +144,7 @@ func (d *diagnosis) stoppedPeers(views []view) []view {
 		v := all[0]
 		stopped[v.Name] = true
 		if !v.Observer { // observers may go at any time
-			d.add(peerMissing, v.Name, "%s has stopped", v.Name).remedy("; start it again %s; %s", whatToStart, d.ifGone(v))
+			d.add(peerMissing, v.Name, "%s has stopped", v.Name).advise(d.ifGone(v).after("start it again " + whatToStart))
 		}
 	}
 	return where(views, func(v view) bool { return !stopped[v.Name] })
@@ -162,14 +162,14 @@ func (d *diagnosis) controlPort(all []view) {
 	runs := d.report(v.Name) != nil || slices.ContainsFunc(all, func(v view) bool { return Answers(v.Packets) || Answers(v.Messages) })
 	switch {
 	case len(failed) < len(all):
-		d.add(peerUnreachable, v.Name, "%s cannot reach %s at %s, and others can: %s",
-			origins(failed), v.Name, v.Control.Address, v.Control.Error).
-			remedy("; allow TCP to that port between them, or repair their link if it is down or overloaded")
+		d.add(peerUnreachable, v.Name, "%s cannot reach %s at %s, and others can", origins(failed), v.Name, v.Control.Address).
+			because(v.Control.Error).
+			remedy("allow TCP to that port between them, or repair their link if it is down or overloaded")
 	case runs && (v.Control.Failure == FailureSilent || v.Control.Failure == FailureRefused) && !v.Control.Accepted:
 		d.blocked = append(d.blocked, v.Name)
 		d.add(peerUnreachable, v.Name, "%s runs, but %s cannot reach its control port at %s",
 			v.Name, origins(failed), v.Control.Address).
-			remedy(": allow TCP and UDP to that port in its firewall")
+			remedy("allow TCP and UDP to that port in its firewall")
 	case v.Observer && !runs && !v.Control.Accepted:
 		d.silentObserver(v)
 	default:
@@ -183,7 +183,7 @@ func (d *diagnosis) silentObserver(v view) {
 	if v.Control.Failure == FailureSilent && v.Gossip != membership.StatusAlive.String() {
 		d.add(observerSilent, v.Name, "the observer %s is still registered, and does not answer at %s",
 			v.Name, v.Control.Address).
-			remedy(": if its host is down, that ends with its session; otherwise allow TCP and UDP to that port in its firewall")
+			remedy("if its host is down, that ends with its session; otherwise allow TCP and UDP to that port in its firewall")
 	}
 }
 
@@ -197,7 +197,7 @@ func (d *diagnosis) otherPorts(all []view) {
 	if failed := where(hearing, func(v view) bool { return v.Packets.Failure != "" }); len(failed) > 0 {
 		d.add(udpBlocked, failed[0].Name, "packets from %s to %s at %s get no answer",
 			origins(failed), failed[0].Name, failed[0].Packets.Address).
-			remedy("; allow UDP to that port between them")
+			remedy("allow UDP to that port between them")
 	}
 
 	// Until there is a cluster, a node refuses the messages of nodes that its own list lacks.
@@ -205,7 +205,7 @@ func (d *diagnosis) otherPorts(all []view) {
 	if failed := where(all, func(v view) bool { return v.Messages.Failure != "" && v.Lookup.Failure == "" }); len(failed) > 0 && !listsDisagree {
 		d.add(messagesBlocked, failed[0].Name, "%s cannot send messages to %s at %s",
 			origins(failed), failed[0].Name, failed[0].Messages.Address).
-			remedy("; allow TCP to that port between them")
+			remedy("allow TCP to that port between them")
 	}
 
 	suspects := where(hearing, func(v view) bool {
@@ -214,7 +214,7 @@ func (d *diagnosis) otherPorts(all []view) {
 	if len(suspects) > 0 {
 		d.add(peerSuspected, suspects[0].Name, "for %s, %s is %s, although it answers",
 			origins(suspects), suspects[0].Name, suspects[0].Gossip).
-			remedy("; if that lasts, allow UDP to %s between them", suspects[0].Control.Address)
+			remedy("if that lasts, allow UDP to %s between them", suspects[0].Control.Address)
 	}
 }
 
@@ -238,11 +238,11 @@ func (n *Report) takeKey() string {
 }
 
 // giveKey returns instructions for giving a peer this node's cluster key.
-func (n *Report) giveKey(peer string) string {
+func (n *Report) giveKey(peer string) advice {
 	if path := n.keyFile(); path != "" {
-		return fmt.Sprintf("copy the right one with `scp %s %s:%[1]s`", phrase.Word(path), peer)
+		return advice{"restart the node there after you have copied the right key with", fmt.Sprintf("scp %s %s:%[1]s", phrase.Word(path), peer)}
 	}
-	return "give it the same key setting (Config.Key or $KITH_KEY_FILE) as " + n.Status.Name
+	return advice{text: "give it the same key setting (Config.Key or $KITH_KEY_FILE) as " + n.Status.Name + ", and restart the node there"}
 }
 
 // keyFile returns the file with the node's cluster key, "" if it uses none.
@@ -265,49 +265,47 @@ func mostSpecific(failed []view) view {
 }
 
 // ifGone returns the remedy for a peer that does not come back.
-func (d *diagnosis) ifGone(v view) string {
+func (d *diagnosis) ifGone(v view) advice {
 	switch {
 	case v.Observer:
-		return "or stop it"
+		return advice{text: "stop the observer if you no longer need it"}
 	case d.lacksQuorum():
-		return d.majorityAdvice()
+		return d.once(d.majorityAdvice())
 	}
-	return fmt.Sprintf("if it is gone for good, run `kith peers remove %s`", v.Name)
+	return advice{"if it is gone for good, run", "kith peers remove " + v.Name}
 }
 
 // down reports a peer that no node can reach.
 func (d *diagnosis) down(all []view) {
 	v := mostSpecific(all)
-	ifGone := d.ifGone(v)
 	listed, _ := netip.ParseAddrPort(v.Control.Address)
 	switch {
 	case placeholder.Is(listed.Addr()):
 		d.add(peerMissing, v.Name, "%s does not answer, and a new node has taken its address", v.Name).
-			remedy("; start it at another one; %s", ifGone)
+			advise(d.ifGone(v).after("start it at another address"))
 	case v.Control.Failure == "key":
 		d.add(keyMismatch, v.Name, "%s at %s has another cluster key than %s", v.Name, v.Control.Address, origins(all)).
-			remedy(": %s, and restart the node there", v.from.giveKey(v.Name))
+			advise(v.from.giveKey(v.Name))
 	case v.Control.Failure == "program":
 		d.add(portTaken, v.Name, "another program listens at %s, the control port of %s", v.Control.Address, v.Name).
-			remedy(": find it there with `ss -lntup`, and stop it or change the port in the peers list")
+			remedy("stop that program, or change the port in the peers list; you can find it there with").run("ss -lntup")
 	case v.Control.Failure == FailureRefused:
-		d.add(peerMissing, v.Name, "%s does not run: nothing listens at %s", v.Name, v.Control.Address).
-			remedy("; start it there %s; %s", whatToStart, ifGone)
+		d.add(peerMissing, v.Name, "%s does not run", v.Name).
+			because("nothing listens at " + v.Control.Address).
+			advise(d.ifGone(v).after("start it there " + whatToStart))
 	case v.Lookup.Failure == FailureUnknown:
 		d.add(peerMissing, v.Name, "%s does not answer, and DNS has no host %s", v.Name, v.Lookup.Address).
-			remedy(": start it, or correct the name in DNS or in the peers list; %s", ifGone)
+			advise(d.ifGone(v).after("start it, or correct the name in DNS or in the peers list"))
 	case v.Control.Accepted:
-		d.add(peerMissing, v.Name,
-			"%s accepts connections at %s and does not answer: its process is paused, hangs or gets no CPU",
-			v.Name, v.Control.Address).
-			remedy("; look at it there (`ps -o stat,cmd`), and resume or restart it")
+		d.add(peerMissing, v.Name, "%s accepts connections at %s and does not answer", v.Name, v.Control.Address).
+			because("its process is paused, hangs or gets no CPU").
+			remedy("resume or restart it; you can see its state there with").run("ps -o stat,cmd")
 	case v.Control.Failure == FailureSilent:
-		d.add(peerMissing, v.Name,
-			"%s does not answer at %s: its host is down, paused or cut off, or a firewall drops the packets",
-			v.Name, v.Control.Address).
-			remedy("; %s", ifGone)
+		d.add(peerMissing, v.Name, "%s does not answer at %s", v.Name, v.Control.Address).
+			because("its host is down, paused or cut off, or a firewall drops the packets").
+			advise(d.ifGone(v))
 	default:
-		d.add(peerMissing, v.Name, "%s cannot reach %s at %s: %s", origins(all), v.Name, v.Control.Address, v.Control.Error)
+		d.add(peerMissing, v.Name, "%s cannot reach %s at %s", origins(all), v.Name, v.Control.Address).because(v.Control.Error)
 	}
 }
 
@@ -315,12 +313,14 @@ func (d *diagnosis) down(all []view) {
 func origins(views []view) string { return names(views, view.origin) }
 
 // names lists name(view) for all views, without duplicates.
-func names(views []view, name func(view) string) string {
-	var all []string
+func names(views []view, name func(view) string) string { return phrase.Some(distinct(views, name)) }
+
+// distinct returns name(view) for all views, without duplicates.
+func distinct(views []view, name func(view) string) (all []string) {
 	for _, v := range views {
 		if !slices.Contains(all, name(v)) {
 			all = append(all, name(v))
 		}
 	}
-	return phrase.Some(all)
+	return all
 }

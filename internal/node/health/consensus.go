@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/kithtype"
 )
 
@@ -47,8 +48,6 @@ func isImpaired(s *kithtype.ConsensusStatus) bool {
 	return s.Leader != "" && (s.Behind > 0 || s.WriteWait > 0 || cutOff)
 }
 
-const consensusPrefix = "consensus: "
-
 // consensus adds what keeps the node from taking part in consensus.
 func (d *diagnosis) consensus(n *Node) {
 	s, self := n.Consensus, n.Status.Name
@@ -58,25 +57,25 @@ func (d *diagnosis) consensus(n *Node) {
 		if odd := len(n.List.Odd); odd > 0 { // these come first, and have findings of their own
 			waiting = strings.Join(append([]string{"the peers lists differ"}, s.Waiting[min(odd, len(s.Waiting)):]...), "; ")
 		}
-		f := d.add(clusterIncomplete, self, "the cluster is not complete yet: %s", waiting)
+		f := d.add(clusterIncomplete, self, "the cluster is not complete yet").because(waiting).blame()
 		if LacksQuorum(s) && len(s.Waiting) > 0 {
-			f.remedy("; %s", n.majorityAdvice())
+			f.advise(d.once(n.majorityAdvice()))
 		}
 	case "not a member":
-		d.add(nodeOut, self, "the cluster was formed without this node: %s", s.Problem)
+		d.add(nodeOut, self, "the cluster was formed without this node").because(s.Problem)
 		return
 	case "lost":
-		d.add(nodeOut, self, "this node takes no part in consensus: %s", s.Problem).
-			remedy("; it returns when a majority of the voters admits it; %s", n.majorityAdvice())
+		d.add(nodeOut, self, "this node takes no part in consensus").because(s.Problem).
+			advise(d.once(n.majorityAdvice()).after("it returns when a majority of the voters admits it"))
 		return
 	case "halted":
-		d.add(nodeOut, self, "this node takes no part in consensus: %s", s.Problem)
+		d.add(nodeOut, self, "this node takes no part in consensus").because(s.Problem)
 		return
 	}
 
 	if n.RemovalWitness != "" {
 		d.add(nodeRemoved, self, "this node was removed, and its cluster continues with other members, such as %s", n.RemovalWitness).
-			remedy("; %s", resetAdvice(n.Status))
+			advise(d.once(resetAdvice(n.Status)))
 	}
 	d.progress(n)
 }
@@ -84,23 +83,22 @@ func (d *diagnosis) consensus(n *Node) {
 // progress adds why a node does not apply or write.
 func (d *diagnosis) progress(n *Node) {
 	s, self := n.Consensus, n.Status.Name
-	add := func(k kind) *Finding { return d.add(k, self, consensusPrefix+"%s", s.Problem) }
 	switch {
 	case s.DiskFull:
-		add(diskFull).remedy("; free some, and the node continues by itself")
+		d.add(diskFull, self, "this node cannot write its log").because(s.Problem).remedy("free some, and the node continues by itself")
 	case s.Stalled > 0:
-		add(nodeStalled)
+		d.add(nodeStalled, self, "this node is stalled").because(s.Problem)
 	case isImpaired(s) && s.Behind > 0 && s.WriteWait == 0:
-		add(nodeBehind)
+		d.add(nodeBehind, self, "this node does not keep up with the cluster").because(s.Problem)
 	case isImpaired(s):
-		add(writesStuck)
+		d.add(writesStuck, self, "writes are stuck on this node").because(s.Problem)
 	case s.Problem != "":
-		add(consensusFault)
+		d.add(consensusFault, self, "this node works despite a fault").because(s.Problem)
 	}
 
 	if n.StuckTo != "" {
 		d.add(writesStuck, self, "writes were stuck, and large packets still do not reach the leader %s", n.StuckTo).
-			remedy(": check the MTU of that path")
+			remedy("check the MTU of that path")
 	}
 }
 
@@ -121,46 +119,63 @@ func (n *Node) mayBeStarting(name string) bool {
 		!slices.Contains(n.List.Gone, name) && !slices.ContainsFunc(n.Missing, hasEnded)
 }
 
-// leadership adds a finding if there is no leader, or if the next failure stops writes. A stalled node
-// adds nothing, because its information is out of date.
-func (d *diagnosis) leadership(n *Node) {
-	s := n.Consensus
-	if s.State == "stalled" || !slices.Contains(takingPart, s.State) {
-		return
-	}
+// knowsVoters reports whether the node's information about the voters is current.
+func (n *Node) knowsVoters() bool {
+	return n.Consensus.State != "stalled" && slices.Contains(takingPart, n.Consensus.State)
+}
 
-	var down []string
-	voters, alive := 0, 0
-	for _, m := range s.Members {
-		if !m.Voter {
-			continue
-		}
-
-		voters++
-		if !n.isGone(m.Name) {
-			alive++
-		}
-		if n.isDown(m) && !n.mayBeStarting(m.Name) {
+// downVoters returns the voters that do not help the quorum, as far as this node knows.
+func (n *Node) downVoters() (down []string) {
+	for _, m := range n.Consensus.Members {
+		if m.Voter && n.isDown(m) && !n.mayBeStarting(m.Name) {
 			down = append(down, m.Name)
 		}
 	}
+	return down
+}
 
-	switch {
-	case s.Leader == "" && 2*alive > voters && len(down) > 0:
-		d.add(noLeader, "",
-			"there is no leader: writes wait; a majority of the voters is alive, but this node does not hear from %s",
-			strings.Join(down, ", ")).
-			remedy(": if that lasts, `kith doctor` finds the cause")
-	case s.Leader == "" && 2*alive > voters:
-		d.add(noLeader, "", "there is no leader: writes wait; the voters are alive, so an election should end within seconds").
-			remedy(": if not, `kith doctor` finds the cause")
-	case s.Leader == "":
-		d.add(noLeader, "", "there is no leader: writes wait until a majority of the voters is available").
-			remedy("; %s", n.majorityAdvice())
-	case len(down) > (voters-1)/2: // the leader has a majority, so the fault is here
-		d.add(quorumAtRisk, "", "this node does not hear from the voters %s", strings.Join(down, ", ")).
-			remedy(": `kith doctor` finds the cause")
-	case len(down) > 0 && len(down) == (voters-1)/2:
-		d.add(quorumAtRisk, "", "voters down: %s; if one more fails, writes stop", strings.Join(down, ", "))
+// lostLeader adds a finding if there is no leader.
+func (d *diagnosis) lostLeader(n *Node) {
+	if !n.knowsVoters() || n.Consensus.Leader != "" {
+		return
 	}
+
+	voters, down := Voters(n.Consensus), n.downVoters()
+	alive := slices.DeleteFunc(slices.Clone(voters), n.isGone)
+
+	f := d.add(noLeader, "", "there is no leader, so writes wait").blame(down...)
+	switch {
+	case 2*len(alive) <= len(voters):
+		f.because("a majority of the voters is not available").advise(d.once(n.majorityAdvice()))
+	case len(down) > 0:
+		f.because("a majority of the voters is alive, but this node does not hear from " + phrase.List(down)).
+			remedy("if that lasts, find the cause with").run("kith doctor")
+	default:
+		f.because("the voters are alive, so an election should end within seconds").
+			remedy("if it does not, find the cause with").run("kith doctor")
+	}
+}
+
+// votersDown adds a finding if the next failure stops writes.
+func (d *diagnosis) votersDown(n *Node) {
+	if !n.knowsVoters() || n.Consensus.Leader == "" {
+		return
+	}
+
+	switch down, spare := n.downVoters(), (len(Voters(n.Consensus))-1)/2; {
+	case len(down) > spare: // either the leader has a majority and the fault is here, or it is about to step down
+		d.add(quorumAtRisk, "", "this node does not hear from the voters %s", phrase.List(down)).
+			blame(down...).
+			remedy("find the cause with").run("kith doctor")
+	case len(down) > 0 && len(down) == spare:
+		d.add(quorumAtRisk, "", "%s down; if one more voter fails, writes stop", are(down)).blame(down...)
+	}
+}
+
+// are returns "alpha is" or "alpha and bravo are".
+func are(names []string) string {
+	if len(names) == 1 {
+		return names[0] + " is"
+	}
+	return phrase.Some(names) + " are"
 }

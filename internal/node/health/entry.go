@@ -12,7 +12,7 @@ import (
 var entryChanged = kind{"entry-changed", problem, aboutNodes, unhealthy}
 
 // changedAdvice replaces recoverAdvice while changed entries explain the missing voters.
-const changedAdvice = "first check the entries that have changed in the peers list"
+var changedAdvice = advice{text: "first check the entries that have changed in the peers list"}
 
 // OwnEntry is what members have found out about the address in the node's entry.
 type OwnEntry struct {
@@ -37,7 +37,7 @@ func (n *Node) isUnreachable() bool {
 // wrongEntry adds the finding that the node does not work at its address in the list.
 func (d *diagnosis) wrongEntry(n *Node) {
 	const stays = "members cannot reach %s at %s, its address in the peers list, so it stays at %s"
-	const remedy = ": correct that entry; if the address is right, %s"
+	const remedy = "correct that entry; if the address is right, %s"
 	s, entry := &n.Status, n.List.Entry
 
 	ifRight := "make the machine reachable there"
@@ -52,7 +52,7 @@ func (d *diagnosis) wrongEntry(n *Node) {
 		return
 	case n.isUnreachable():
 		d.add(addressWrong, s.Name, "members cannot reach %s at %s, its address in the peers list", s.Name, s.ControlAddr).
-			remedy(": correct that entry, or allow TCP and UDP to its ports in the firewall")
+			remedy("correct that entry, or allow TCP and UDP to its ports in the firewall")
 		return
 	case notIP != nil:
 		ifRight = "correct its record in DNS"
@@ -65,8 +65,10 @@ func (d *diagnosis) wrongEntry(n *Node) {
 // changedEntries adds a finding if changed entries explain the lack of a majority.
 func (d *diagnosis) changedEntries(n *Node) {
 	if names := n.changedVoters(); len(names) > 0 && LacksQuorum(n.Consensus) {
-		d.add(entryChanged, only(names), "the entries of these voters have changed, and they do not answer there: %s", phrase.List(names)).
-			remedy("; correct the peers list, or start them and allow their new addresses and ports in the firewall")
+		d.add(entryChanged, only(names), "the entries of these voters have changed, and they do not answer there").
+			blame(names...).
+			because(phrase.List(names)).
+			remedy("correct the peers list, or start them and allow their new addresses and ports in the firewall")
 	}
 }
 

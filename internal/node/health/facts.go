@@ -34,7 +34,7 @@ type Node struct {
 	Stragglers   []straggler.Work
 	Jobs         []Job
 	Shards       []shard.Status // at least the sets that have a finding
-	Unmet        []string       // the conditions for readiness that failed when they were last checked
+	Unmet        []FailedCheck  // the conditions for readiness that failed when they were last checked
 
 	LastingDelay      time.Duration // the scheduling delay, if the node has been late for seconds
 	LongestSessionTTL time.Duration // the node's setting
@@ -56,6 +56,9 @@ type Node struct {
 
 	Probes Probes
 }
+
+// FailedCheck is a check of the program that has failed.
+type FailedCheck struct{ Name, Error string }
 
 // Probes are the facts about a node that take time to collect, so only a checkup has them.
 type Probes struct {

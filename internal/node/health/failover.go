@@ -15,18 +15,18 @@ var (
 // machine. A cluster of one node, or with all its voters on one machine, is not expected to fail
 // over.
 func (d *diagnosis) failover(n *Node) {
-	const onlyVoter = "there is no failover: %s is the only voter, and writes stop if it fails"
+	const onlyVoter = "there is no failover, because %s is the only voter; writes stop if it fails"
 
 	switch voters := Voters(n.Consensus); {
 	case len(voters) != 1:
 		d.sharedHost(voters, n.Hosts)
 	case n.List.Listed > 2:
-		d.add(noFailover, voters[0], onlyVoter, voters[0]).remedy("; three nodes vote once three peers work steadily")
+		d.add(noFailover, voters[0], onlyVoter, voters[0]).remedy("three nodes vote once three peers work steadily")
 	case n.List.Listed == 2:
 		d.add(noFailover, voters[0], onlyVoter, voters[0]).
-			remedy("; add a third machine: a small one with `kith agent --tie-breaker` is enough")
+			remedy("add a third machine; a small one is enough, where you run").run("kith agent --tie-breaker")
 	case len(n.Consensus.Observers) > 0:
-		d.add(noFailover, voters[0], onlyVoter, voters[0]).remedy("; run nodes that are not observers on three machines")
+		d.add(noFailover, voters[0], onlyVoter, voters[0]).remedy("run nodes that are not observers on three machines")
 	}
 }
 
@@ -42,7 +42,8 @@ func (d *diagnosis) sharedHost(voters []string, hosts map[string]netip.Addr) {
 	for host, names := range at {
 		if len(at) > 1 && 2*len(names) > len(voters) {
 			d.add(noFailover, "", "the voters %s share the address %s, and writes stop if that machine fails", phrase.List(names), host).
-				remedy("; give each voter its own machine")
+				blame(names...).
+				remedy("give each voter its own machine")
 		}
 	}
 }

@@ -1,9 +1,9 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/kith-go/kith/kithtype"
 )
@@ -59,34 +59,6 @@ const (
 // maxShardProblems limits the problems with shards in Status.Problems.
 const maxShardProblems = 10
 
-// Finding is one result of a diagnosis.
-type Finding struct {
-	kithtype.Finding
-	effects effects
-}
-
-func (k kind) finding(subject, cause string) Finding {
-	return Finding{
-		Level:   k.level,
-		About:   k.about,
-		Text:    cause,
-		Code:    k.code,
-		Subject: subject,
-		Cause:   cause,
-		Unready: k.effects&unready != 0,
-		effects: k.effects,
-	}
-}
-
-// remedy adds advice to the finding. format begins with the "; " or ": " that joins the advice to
-// the cause.
-func (f *Finding) remedy(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	f.Text, f.Remedy = f.Cause+text, strings.TrimLeft(text, ";: ")
-}
-
-func (f Finding) wrong() bool { return f.Level != kithtype.LevelOK && f.Level != notice }
-
 // Findings are the result of [Diagnose].
 type Findings []Finding
 
@@ -110,6 +82,11 @@ func (all Findings) Problems() []string {
 	return append(others, shards...)
 }
 
+// HasProblemWithOthers reports whether Status.Problems has a finding that is not about the node itself.
+func (all Findings) HasProblemWithOthers() bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return f.effects&unhealthy != 0 && f.About != aboutNodes })
+}
+
 // Own returns the texts of one level about the node itself: Checkup.Faults or Checkup.Warnings.
 func (all Findings) Own(level string) []string {
 	return all.where(func(f Finding) bool { return f.About == aboutNodes && f.Level == level }).texts()
@@ -119,7 +96,7 @@ func (all Findings) Own(level string) []string {
 func (all Findings) Impairment() string {
 	for _, f := range all {
 		if f.effects&impairs != 0 {
-			return strings.TrimPrefix(f.Text, consensusPrefix)
+			return advice{text: f.Remedy}.after(cmp.Or(f.Detail, f.Cause)).text
 		}
 	}
 	return ""

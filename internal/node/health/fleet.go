@@ -195,8 +195,10 @@ func (d *diagnosis) untried(silent []string) {
 	slices.Sort(names)
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return tried[name] })
 	if len(names) > 0 {
-		d.add(peerMissing, "", "further listed peers do not answer: %s", phrase.Some(names)).
-			remedy("; see `kith status --all`")
+		d.add(peerMissing, "", "further listed peers do not answer").
+			blame(names...).
+			because(phrase.Some(names)).
+			remedy("list them with").run("kith status --all")
 	}
 }
 

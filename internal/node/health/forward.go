@@ -30,9 +30,9 @@ func (d *diagnosis) unreachableHolders(n *Node) {
 	for _, h := range n.UnreachableHolders {
 		f := d.add(forwardUnreachable, h.Name, "HTTP requests for %s cannot be forwarded to %s", phrase.Some(h.Duties), h.Name)
 		if h.Addr == "" {
-			f.remedy("; check that both nodes have a message port")
+			f.remedy("check that both nodes have a message port")
 		} else {
-			f.remedy("; allow TCP to its message port, %s, or stop that node so that another one takes over", h.Addr)
+			f.remedy("allow TCP to its message port, %s, or stop that node so that another one takes over", h.Addr)
 		}
 	}
 }
@@ -54,23 +54,20 @@ func (v Vacancy) finding() Finding {
 	if v.IsSet {
 		what, part, role, call = "set", fmt.Sprint("shard ", v.Shard), "owner", "Run"
 	}
-	because := func(cause string) Finding {
-		return forwardUnserved.finding(v.Name, fmt.Sprintf("HTTP requests for %s %q are not served: %s", what, v.Name, cause))
-	}
 
-	var f Finding
+	f := forwardUnserved.finding("", "HTTP requests for %s %q are not served", what, v.Name).of(v.Name)
 	switch {
 	case v.Mistake != "":
-		f = because(v.Mistake)
-		f.remedy("; correct the set that the program passes to forward.Owner")
+		f.because(v.Mistake).remedy("correct the set that the program passes to forward.Owner")
 	case v.Holder == "":
-		f = because(part + " has no " + role)
-		f.remedy("; check that the replicas call %s with this name, and that it has not returned an error", call)
+		f.because(part+" has no "+role).
+			remedy("check that the replicas call %s with this name, and that it has not returned an error", call)
 	default:
-		f = because(fmt.Sprintf("%s is the %s of %s, and does not call Serve", v.Holder, role, part))
-		f.remedy("; check whether its function in %s still loads, keeps failing, or is from a version without forwarding", call)
+		f.blame(v.Holder).
+			because(fmt.Sprintf("%s is the %s of %s, and does not call Serve", v.Holder, role, part)).
+			remedy("check whether its function in %s still loads, keeps failing, or is from a version without forwarding", call)
 	}
-	return f
+	return *f
 }
 
 // vacancies reports the groups and sets whose requests no node serves. These findings are notices,

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -57,27 +58,31 @@ func (d *diagnosis) jobs(jobs []Job) {
 
 		if !j.Missed.IsZero() && missed < maxJobFindings {
 			missed++
-			d.add(jobMissed, j.Name, "job %s has missed its call of %s, because no node could make it in time", j.Name, j.Missed.Format(time.RFC3339)).
-				remedy("; make the call yourself if you need it: only the latest call within catch_up is caught up")
+			d.add(jobMissed, "", "job %s has missed its call of %s, because no node could make it in time", j.Name, j.Missed.Format(time.RFC3339)).
+				of(j.Name).
+				remedy("make the call yourself if you need it; only the latest call within catch_up is caught up")
 		}
 
 		switch {
 		case j.Late > maxJobLateness && overdue < maxJobFindings:
 			overdue++
-			f := d.add(jobOverdue, j.Name, "job %s has not made its call of %s", j.Name, j.Due.Format(time.RFC3339))
+			f := d.add(jobOverdue, "", "job %s has not made its call of %s", j.Name, j.Due.Format(time.RFC3339)).of(j.Name)
 			if j.HasLeader {
-				f.remedy("; `kith cron` names its leader: check the clock and the log of that node")
+				f.remedy("check the clock and the log of its leader, which you find with").run("kith cron")
 			} else {
-				f.remedy("; start a node that has the job or, if you have removed it, run: kith rm %s", phrase.Word("cron/"+j.Name))
+				f.remedy("start a node that has the job or, if you have removed it, run").run("kith rm %s", phrase.Word("cron/"+j.Name))
 			}
 		case j.Skipped && overdue < maxJobFindings:
 			overdue++
-			d.add(jobOverdue, j.Name, "job %s has skipped a call, because an earlier one was still running", j.Name).
-				remedy("; give it a longer interval or a shorter time limit, or let its calls overlap")
+			d.add(jobOverdue, "", "job %s has skipped a call, because an earlier one was still running", j.Name).
+				of(j.Name).
+				remedy("give it a longer interval or a shorter time limit, or let its calls overlap")
 		case j.Error != "" && failed < maxJobFindings:
 			failed++
-			d.add(jobFails, j.Name, "the last call of job %s has failed: %.200q", j.Name, j.Error).
-				remedy("; `kith cron` lists all jobs")
+			d.add(jobFails, "", "the last call of job %s has failed", j.Name).
+				of(j.Name).
+				because(fmt.Sprintf("%.200q", j.Error)).
+				remedy("list all jobs with").run("kith cron")
 		}
 	}
 }

@@ -17,11 +17,15 @@ func (d *diagnosis) journals(reports []journal.Report) {
 	for _, r := range reports {
 		switch r.Kind {
 		case journal.BusyEncoding:
-			d.add(journalEncoding, r.Set, "the journals of %q: %s", r.Set, r.Text).
-				remedy("; raise the count with shard.Reshard, so that each state stays below about 100 KB")
+			d.add(journalEncoding, "", "the journals of %q are costly to encode", r.Set).
+				of(r.Set).
+				because(r.Text).
+				remedy("raise the count with shard.Reshard, so that each state stays below about 100 KB")
 		case journal.FormerCopy:
-			d.add(journalCopy, r.Set, "the journals of %q have a former copy from before their reshard", r.Set).
-				remedy("; check the data, then run `kith shards journal discard %s`, or go back with `kith shards journal restore %[1]s`", phrase.Operands(r.Set))
+			d.add(journalCopy, "", "the journals of %q have a former copy from before their reshard", r.Set).
+				of(r.Set).
+				remedy("check the data; if it is wrong, go back with `kith shards journal restore %s`, and otherwise run", phrase.Operands(r.Set)).
+				run("kith shards journal discard %s", phrase.Operands(r.Set))
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (d *diagnosis) largePackets(views []view) (rest []view) {
 		node := commonNode(left)
 		d.add(largePacketsLost, node, "large packets %s vanish or take seconds, while small ones arrive",
 			describeLinks(node, where(left, func(v view) bool { return v.joins(node) }))).
-			remedy(": compare the MTU along the path (`ping -M do -s 1472`), or look for an overloaded link")
+			remedy("look for an overloaded link, or compare the MTU along the path with").run("ping -M do -s 1472 HOST")
 		left = where(left, func(v view) bool { return !v.joins(node) })
 	}
 
@@ -94,9 +94,9 @@ func (d *diagnosis) slowLinks(views []view) {
 		slow := where(views, func(v view) bool { return v.joins(n.Status.Name) && v.Large.Took >= slowProbe })
 		if len(slow) > 0 {
 			v := slices.MaxFunc(slow, func(a, b view) int { return cmp.Compare(a.Large.Took, b.Large.Took) })
-			d.add(linkSlow, n.Status.Name, "the link from %s to %s is too slow: a new connection takes %v to carry 16 KiB",
-				v.origin(), v.Name, v.Large.Took.Round(100*time.Millisecond)).
-				remedy("; give it more bandwidth, or write less")
+			d.add(linkSlow, n.Status.Name, "the link from %s to %s is too slow", v.origin(), v.Name).
+				because(fmt.Sprintf("a new connection takes %v to carry 16 KiB", v.Large.Took.Round(100*time.Millisecond))).
+				remedy("give it more bandwidth, or write less")
 		}
 	}
 }

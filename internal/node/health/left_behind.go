@@ -16,17 +16,19 @@ type LeftBehind struct {
 
 // leftBehind adds a warning if the node may have missed its state by mistake, and otherwise a notice.
 func (d *diagnosis) leftBehind(self string, l LeftBehind) {
-	const empty = "this node has started empty, and %s has the state of an earlier node at its port: " +
-		"to use that state, restart it with Config.Dir (--dir %s); otherwise remove that directory"
+	const (
+		empty  = "this node has started empty, and %s has the state of an earlier node at its port"
+		remedy = "to use that state, restart it with Config.Dir (--dir %s); otherwise remove that directory"
+	)
 
 	switch {
 	case l.Dir == "":
 	case l.Restored:
 		d.add(stateLeftBehind, self, "the cluster has been restored, and %s still has the state of an earlier node at this node's port", l.Dir).
-			remedy(": remove that directory when you no longer need it")
+			remedy("remove that directory when you no longer need it")
 	case l.Deliberate:
-		d.add(stateLeftBehind, self, empty+", unless another cluster needs it", l.Dir, phrase.Word(l.Dir))
+		d.add(stateLeftBehind, self, empty, l.Dir).remedy(remedy+", unless another cluster needs it", phrase.Word(l.Dir))
 	default:
-		d.add(reportedWarning, self, empty, l.Dir, phrase.Word(l.Dir))
+		d.add(reportedWarning, self, empty, l.Dir).remedy(remedy, phrase.Word(l.Dir))
 	}
 }

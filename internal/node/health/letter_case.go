@@ -20,8 +20,9 @@ func (d *diagnosis) letterCase() {
 		for _, name := range slices.Compact(slices.Sorted(names)) {
 			lower := strings.ToLower(name)
 			if other, ok := seen[lower]; ok {
-				d.add(namesAlike, name, "the %s %s and %s differ only in letter case, and count as two", what, other, name).
-					remedy(": if they are the same, use one spelling")
+				d.add(namesAlike, "", "the %s %s and %s differ only in letter case, and count as two", what, other, name).
+					of(name).
+					remedy("if they are the same, use one spelling")
 			}
 			seen[lower] = name
 		}

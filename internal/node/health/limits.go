@@ -29,16 +29,17 @@ func (c Count) isHigh() bool { return c.Used*5 > c.Limit*4 }
 func (d *diagnosis) counts(c Counts) {
 	if n := c.Sessions; n.isHigh() {
 		d.add(sessionsLow, "", "the cluster has %d of %d sessions, and clients get none at the limit", n.Used, n.Limit).
-			remedy(": look for a leak with `kith sessions`, or raise it with `kith limits sessions=VALUE`")
+			remedy("look for a leak with `kith sessions`, or raise the limit with").run("kith limits sessions=VALUE")
 	}
 
 	if n := c.Slots; n.isHigh() {
 		d.add(slotsLow, "", "the %s %q has %d of %d slots, and refuses more at the limit", c.QueueKind, c.QueueName, n.Used, n.Limit).
-			remedy(": list them with `kith explain %s`, or raise it with `kith limits queue_slots=VALUE`", phrase.Operands(c.QueueKind, c.QueueName))
+			remedy("list them with `kith explain %s`, or raise the limit with", phrase.Operands(c.QueueKind, c.QueueName)).
+			run("kith limits queue_slots=VALUE")
 	}
 
 	if n := c.Observers; n.isHigh() {
 		d.add(observersLow, "", "the cluster has %d of %d observers, and no other one starts at the limit", n.Used, n.Limit).
-			remedy(": leave room for roll-outs, and let further programs use package client")
+			remedy("leave room for roll-outs, and let further programs use package client")
 	}
 }

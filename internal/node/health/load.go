@@ -31,7 +31,7 @@ const (
 // ownLoad adds the overload of one node. It names no clients or keys, because a status also reaches
 // logs and probes.
 func (d *diagnosis) ownLoad() {
-	const remedy = "`kith doctor` names the heaviest users"
+	remedy := advice{"find the heaviest users with", "kith doctor"}
 	d.load("", remedy, remedy)
 }
 
@@ -52,23 +52,27 @@ func (d *diagnosis) clusterLoad() {
 
 // load reports overloads. short describes the bottleneck for writes. callers is the remedy if calls
 // wait for handlers, and users is the remedy for all other queues.
-func (d *diagnosis) load(short, users, callers string) {
+func (d *diagnosis) load(short string, users, callers advice) {
 	writesWait := func(n Report) bool {
 		commits := n.Consensus.Leader != "" && n.Consensus.WriteWait == 0 // an outage fills the queues, too
 		return n.Consensus.Overloaded || commits && (n.waitsFor(usage.QueueWrites) || n.waitsFor(usage.QueueUploads))
 	}
 	if slices.ContainsFunc(d.nodes, writesWait) {
-		d.add(clusterOverloaded, "", "the cluster is overloaded: writes arrive faster than the voters store them%s", short).
-			remedy("; %s", users)
+		d.add(clusterOverloaded, "", "the cluster is overloaded").
+			because("writes arrive faster than the voters store them" + short).
+			advise(users)
 	}
 
-	for _, q := range []struct{ name, cause, remedy string }{
+	for _, q := range []struct {
+		name, cause string
+		remedy      advice
+	}{
 		{usage.QueueListings, "listings wait for their share of the processors", users},
 		{usage.QueueRequests, "HTTP clients have more requests in progress than their share of the connections", users},
 		{usage.QueueCalls, "calls wait for handlers (`kith functions`)", callers},
 	} {
 		if names := d.namesOf(func(n Report) bool { return n.waitsFor(q.name) }); len(names) > 0 {
-			d.add(nodeOverloaded, only(names), "overloaded on %s: %s", phrase.Some(names), q.cause).remedy("; %s", q.remedy)
+			d.add(nodeOverloaded, only(names), "%s overloaded", are(names)).blame(names...).because(q.cause).advise(q.remedy)
 		}
 	}
 }
@@ -99,12 +103,12 @@ func (d *diagnosis) shortResource() string {
 }
 
 // slowDown returns the remedy of an overload.
-func slowDown(users ...[]string) string {
+func slowDown(users ...[]string) advice {
 	parts := slices.Concat(users...)
 	if len(parts) == 0 {
-		return "`kith doctor --all` asks every node for its heaviest users"
+		return advice{"ask every node for its heaviest users with", "kith doctor --all"}
 	}
-	return "slow down the heaviest users of the last minute: " + strings.Join(parts, "; ")
+	return advice{text: "slow down the heaviest users of the last minute: " + strings.Join(parts, "; ")}
 }
 
 // describeUsers returns a list with one phrase, or an empty list if there are no users to name. It

@@ -13,9 +13,11 @@ var (
 func (d *diagnosis) lookups(views []view) (rest []view) {
 	unanswered := func(v view) bool { return v.Lookup.Failure == FailureSilent || v.Lookup.Failure == FailureOther }
 	if failed := where(views, unanswered); len(failed) > 0 {
-		d.add(kindOfLookups(failed), "", "%s cannot look up %s: %s",
-			origins(failed), names(failed, func(v view) string { return v.Lookup.Address }), failed[0].Lookup.Error).
-			remedy("; only known addresses work until you repair DNS there (`getent hosts %s`)", failed[0].Lookup.Address)
+		d.add(kindOfLookups(failed), "", "%s cannot look up %s",
+			origins(failed), names(failed, func(v view) string { return v.Lookup.Address })).
+			blame(distinct(failed, view.origin)...).
+			because(failed[0].Lookup.Error).
+			remedy("only known addresses work until you repair DNS there; test it with").run("getent hosts %s", failed[0].Lookup.Address)
 	}
 
 	// DNS may have no record for a peer that is not running. That is not a DNS fault.
@@ -24,9 +26,9 @@ func (d *diagnosis) lookups(views []view) (rest []view) {
 	})
 	for _, failed := range byPeer(wrong) {
 		v := failed[0]
-		d.add(kindOfLookups(failed), v.Name, "%s cannot find %s by its host name %s: %s",
-			origins(failed), v.Name, v.Lookup.Address, v.Lookup.Error).
-			remedy("; correct the record, or flush the DNS cache there (`getent hosts %s`)", v.Lookup.Address)
+		d.add(kindOfLookups(failed), v.Name, "%s cannot find %s by its host name %s", origins(failed), v.Name, v.Lookup.Address).
+			because(v.Lookup.Error).
+			remedy("correct the record, or flush the DNS cache there; test it with").run("getent hosts %s", v.Lookup.Address)
 	}
 
 	return where(views, func(v view) bool { return !unanswered(v) || v.Control.Failure != FailureOther })

@@ -55,7 +55,7 @@ type KeyFile struct {
 func (d *diagnosis) ofMachine(m *Machine) {
 	if m.SearchError != "" {
 		d.add(peersFileUnusable, "", "%s", m.SearchError).
-			remedy("; make one with `kith peers add NAME --ip ADDRESS --port PORT`, or name a running agent with --api")
+			remedy("name a running agent with --api, or make a peers file with").run("kith peers add NAME --ip ADDRESS --port PORT")
 	}
 	if m.PeersFile != nil {
 		d.peersFile(m.PeersFile)
@@ -66,8 +66,8 @@ func (d *diagnosis) ofMachine(m *Machine) {
 
 	if m.Dir != "" {
 		if m.DiskFree < minDiskFree {
-			d.add(diskLow, "", "%s has only %s left: when the disk is full, nodes stop writing", m.Dir, phrase.Size(m.DiskFree)).
-				remedy("; free some")
+			d.add(diskLow, "", "%s has only %s left, and nodes stop writing when the disk is full", m.Dir, phrase.Size(m.DiskFree)).
+				remedy("free some space")
 		}
 		d.fine(aboutDisks, "%s has %s left", m.Dir, phrase.Size(m.DiskFree))
 	}
@@ -83,8 +83,9 @@ func (d *diagnosis) ofMachine(m *Machine) {
 
 func (d *diagnosis) peersFile(f *PeersFile) {
 	if f.Error != "" {
-		d.add(peersFileUnusable, "", "%s; no node can start with it", f.Error).
-			remedy(": correct it, and check it with `kith peers validate %s`", phrase.Operands(f.Path))
+		d.add(peersFileUnusable, "", "the peers file is invalid, and no node can start with it").
+			because(f.Error).
+			remedy("correct it, and check it with").run("kith peers validate %s", phrase.Operands(f.Path))
 	}
 	for _, w := range f.Warnings {
 		d.add(peersFileWarning, "", "%s: %s", f.Path, w)
@@ -99,10 +100,11 @@ func (d *diagnosis) keyFile(f *KeyFile) {
 	switch {
 	case f.Missing:
 		d.add(keyFileUnusable, "", "there is no cluster key").
-			remedy(": if the node has one elsewhere, name it with --key-file; "+
-				"otherwise copy that of another node to %s, or make the first one with `kith keygen --output %[1]s`", f.Path)
+			remedy("if the node has one elsewhere, name it with --key-file; "+
+				"otherwise copy that of another node to %s, or make the first one with", f.Path).
+			run("kith keygen --output %s", phrase.Word(f.Path))
 	case f.Error != "":
-		d.add(keyFileUnusable, "", "%s; no node can start with it", f.Error)
+		d.add(keyFileUnusable, "", "the key file is unusable, and no node can start with it").because(f.Error)
 	case f.Reader != "":
 		d.fine(aboutKey, "%s can be used, but only by a node with %s", f.Path, f.Reader)
 	default:
@@ -119,12 +121,13 @@ func (d *diagnosis) ownPeer(m *Machine) {
 	switch p := m.Own; {
 	case m.Unlisted:
 		d.add(machineUnlisted, "", "no peer of the list has the name or an address of this machine (%s)", m.Probed.Status.Name).
-			remedy(": to run a new node here, add it to the list; a listed one needs Config.Name (--name)")
+			remedy("to run a new node here, add it to the list; a listed one needs Config.Name (--name)")
 	case p == nil:
 	case Answers(p.Control):
 		d.fine(aboutMachine, "%s runs here; for all checks, name an agent with --api", p.Name)
 	default:
-		d.add(nodeStopped, p.Name, "%s belongs here and does not run: nothing listens at %s", p.Name, p.Control.Address).
-			remedy("; start it (your program, or an agent with `systemctl start kith`)")
+		d.add(nodeStopped, p.Name, "%s belongs here and does not run", p.Name).
+			because("nothing listens at "+p.Control.Address).
+			remedy("start it %s", whatToStart)
 	}
 }

@@ -38,7 +38,7 @@ func (d *diagnosis) members() {
 	c := d.bestInformed().Consensus
 	for _, p := range c.Pending {
 		if p != planner.NewLeader { // the rules on the quorum report a leader that cannot commit
-			d.add(changeWaits, "", "the leader waits before it changes the members: %s", p)
+			d.add(changeWaits, "", "the leader waits before it changes the members").because(p)
 		}
 	}
 
@@ -46,7 +46,7 @@ func (d *diagnosis) members() {
 		d.add(refusalsForged, "",
 			"the locks of crashed nodes are free only after a time-out, because something has refused "+
 				"connections in the name of a live node").
-			remedy(": look for a proxy between the nodes, or firewall rules that reject with TCP resets (`nft list ruleset`)")
+			remedy("look for a proxy between the nodes, or firewall rules that reject with TCP resets; list the rules with").run("nft list ruleset")
 	}
 
 	d.undetectableCrashes()
@@ -66,8 +66,9 @@ func (d *diagnosis) undetectableCrashes() {
 
 	for _, reason := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[reason])
-		d.add(crashUndetectable, "", "a crash of %s cannot be detected, so a takeover then takes the session's TTL: %s",
-			phrase.Some(slices.Compact(names[reason])), reason)
+		d.add(crashUndetectable, "", "a crash of %s cannot be detected, so a takeover then takes the session's TTL",
+			phrase.Some(slices.Compact(names[reason]))).
+			because(reason)
 	}
 }
 
@@ -82,8 +83,9 @@ func (d *diagnosis) stretchedSessions() {
 
 	for _, by := range slices.Sorted(maps.Keys(holders)) {
 		slices.Sort(holders[by])
-		d.add(sessionStretched, by, "a takeover after a silent failure of %s takes longer, because sessions stretch for %s: %s",
-			phrase.Some(holders[by]), by, causes[by])
+		d.add(sessionStretched, by, "a takeover after a silent failure of %s takes longer, because sessions stretch for %s",
+			phrase.Some(holders[by]), by).
+			because(causes[by])
 	}
 }
 
@@ -92,10 +94,10 @@ func (d *diagnosis) verdicts(c *kithtype.ConsensusStatus) {
 	for _, m := range c.Members {
 		switch {
 		case isStuck(m):
-			d.add(memberStuck, m.Name, "%s answers the leader and stores nothing: %s", m.Name, m.Cause)
+			d.add(memberStuck, m.Name, "%s answers the leader and stores nothing", m.Name).because(m.Cause)
 		case m.Verdict == "lags" && m.SnapshotTotal == 0 && !d.isLate(m.Name) && !d.isLate(c.Leader):
 			d.add(memberLags, m.Name, "%s stores writes seconds after the majority", m.Name).
-				remedy("; if that lasts, check its disk, and its link to the leader")
+				remedy("if that lasts, check its disk, and its link to the leader")
 		}
 	}
 }
@@ -111,6 +113,7 @@ func (d *diagnosis) stranded() {
 
 	if leader := d.bestInformed().Consensus.Leader; leader != "" && len(names) > 0 {
 		d.add(nodeStranded, only(names), "%s can reach a voter, but not the leader %s", phrase.Some(names), leader).
-			remedy("; repair that link, or transfer leadership")
+			blame(names...).
+			remedy("repair that link, or transfer leadership")
 	}
 }

@@ -10,7 +10,7 @@ import (
 var movedOrCopied = kind{"moved-or-copied", problem, aboutNodes, unhealthy}
 
 // movedAdvice replaces recoverAdvice for such a node, whose cluster probably has a majority.
-const movedAdvice = "the other voters may well run: first tell them the new address of the node that has moved"
+var movedAdvice = advice{text: "the other voters may well run, so first tell them the new address of the node that has moved"}
 
 // Move describes a node that does not dial its cluster, because its state directory may be a copy (S3).
 type Move struct {
@@ -26,8 +26,9 @@ func (n *Node) waitsAsCopy() bool {
 // moved adds a finding if the node waits for its cluster to call it at a new address.
 func (d *diagnosis) moved(n *Node) {
 	if move := n.List.Move; n.waitsAsCopy() {
-		d.add(movedOrCopied, n.Status.Name, "this node was at %s, and its peers list has no other member: "+
-			"it dials none, because it cannot tell a move from a copy of its state directory", move.From).
-			remedy("; if it has moved, run `%s` on another member; if it is a copy, empty %s", move.Command, phrase.Word(n.Status.Dir))
+		d.add(movedOrCopied, n.Status.Name, "this node was at %s, and its peers list has no other member", move.From).
+			because("it dials none, because it cannot tell a move from a copy of its state directory").
+			remedy("if it is a copy, empty %s; if it has moved, go to another member and run", phrase.Word(n.Status.Dir)).
+			run("%s", move.Command)
 	}
 }

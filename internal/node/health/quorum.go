@@ -23,44 +23,58 @@ var (
 // list, the more a node in that state knows about the voters.
 var takingPart = []string{"stalled", "observer", "learner", "candidate", "follower", "leader"}
 
+// lostQuorum reports a cluster without a leader. It runs before the rules that report each missing voter.
+func (d *diagnosis) lostQuorum() {
+	c := d.bestInformed().Consensus
+	voters := Voters(c)
+	if len(voters) == 0 || c.Leader != "" {
+		return
+	}
+
+	empty := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return !d.report(name).hasLostState() })
+	missing, impaired := d.absentVoters()
+	absent := slices.Concat(missing, impaired)
+
+	switch {
+	case len(absent) == 0:
+		d.add(noLeader, "", "there is no leader, although all voters answer").
+			remedy("an election should end within seconds; if it does not, read the logs")
+	case 2*len(empty) >= len(voters):
+		d.add(noLeader, "", "there is no leader, because these voters run without their former state").
+			blame(empty...).
+			because(phrase.List(empty)).
+			advise(d.once(advice{"unless they get it back, stop all nodes, and on the one with the newest state run", "kith recover"}))
+	case 2*len(missing) < len(voters) && !d.majorityStopped():
+		d.add(noLeader, "", "there is no leader, although a majority of the voters %s runs", phrase.List(voters)).
+			blame(absent...).
+			because(describeAbsent(missing, impaired))
+	default:
+		d.add(noLeader, "", "there is no leader, so writes wait for a majority of the %d voters", len(voters)).
+			blame(absent...).
+			because(describeAbsent(missing, impaired)).
+			advise(d.once(d.majorityAdvice()).after("start them, or repair the network"))
+	}
+}
+
 // quorum reports how many failures the cluster tolerates.
 func (d *diagnosis) quorum() {
-	best := d.bestInformed()
-	c, voters := best.Consensus, Voters(best.Consensus)
+	c := d.bestInformed().Consensus
+	voters := Voters(c)
 	if len(voters) == 0 {
 		return // the nodes say what they wait for
 	}
 
-	var empty []string
-	for _, name := range voters {
-		if d.report(name).hasLostState() {
-			empty = append(empty, name)
-		}
-	}
-
 	missing, impaired := d.absentVoters()
-	absent := describeAbsent(missing, impaired)
-	left := (len(voters)-1)/2 - len(missing) - len(impaired)
+	absent := slices.Concat(missing, impaired)
+	left := (len(voters)-1)/2 - len(absent)
 	switch {
-	case c.Leader == "" && absent == "":
-		d.add(noLeader, "", "there is no leader, and all voters answer: an election should end within seconds").
-			remedy("; if not, see the logs")
-	case c.Leader == "" && 2*len(empty) >= len(voters):
-		d.add(noLeader, "", "there is no leader, because these voters run without their former state: %s",
-			phrase.List(empty)).
-			remedy("; unless they get it back, stop all nodes, and run `kith recover` on the one with the newest state")
-	case c.Leader == "" && 2*len(missing) < len(voters) && !d.majorityStopped():
-		d.add(noLeader, "", "there is no leader, although a majority of the voters %s runs; %s; the other findings say why",
-			phrase.List(voters), absent)
-	case c.Leader == "":
-		d.add(noLeader, "", "there is no leader: writes wait for a majority of the voters %s; %s",
-			phrase.List(voters), absent).
-			remedy("; start them, or repair the network; %s", d.majorityAdvice())
-	case absent != "" && left <= 0:
-		d.add(quorumAtRisk, "", "if one more voter fails, writes stop; %s", absent).
-			remedy("; start or repair them, or see `kith peers explain`")
+	case c.Leader == "": // see lostQuorum
+	case len(absent) > 0 && left <= 0:
+		d.add(quorumAtRisk, "", "%s; if one more voter fails, writes stop", describeAbsent(missing, impaired)).
+			blame(absent...).
+			remedy("start or repair %s; you can see the state of all voters with", phrase.List(absent)).run("kith peers explain")
 	default:
-		d.brokenVoterLink(voters, slices.Concat(missing, impaired))
+		d.brokenVoterLink(voters, absent)
 	}
 
 	d.members()
@@ -94,7 +108,8 @@ func (d *diagnosis) brokenVoterLink(voters, absent []string) {
 			if v := (view{&d.nodes[i], p}); counts(v.origin()) && counts(v.Name) && (v.cutOff() || v.losesLarge()) && !hears(n, v.Name) {
 				d.add(voterLinkDown, "",
 					"the link between the voters %s and %s does not work, so fewer voters may fail before writes stop",
-					v.origin(), v.Name)
+					v.origin(), v.Name).
+					blame(v.origin(), v.Name)
 				return
 			}
 		}
@@ -110,11 +125,11 @@ func hears(n Report, name string) bool {
 func describeAbsent(missing, impaired []string) string {
 	switch {
 	case len(impaired) > 0 && len(missing) > 0:
-		return describeAbsent(missing, nil) + "; " + describeAbsent(nil, impaired)
+		return describeAbsent(missing, nil) + ", and " + describeAbsent(nil, impaired)
 	case len(impaired) > 0:
-		return "running without taking part: " + phrase.List(impaired)
+		return are(impaired) + " running without taking part"
 	case len(missing) > 0:
-		return "not answering: " + phrase.List(missing)
+		return are(missing) + " not answering"
 	}
 	return ""
 }
@@ -131,9 +146,10 @@ func (d *diagnosis) leaderless() {
 	}
 
 	if leader != "" && len(names) > 0 {
-		d.add(leaderUnreachable, only(names), "%s: no contact with the leader, so writes and locks wait there",
+		d.add(leaderUnreachable, only(names), "there is no contact with the leader on %s, so writes and locks wait there",
 			phrase.Some(names)).
-			remedy("; check the network to %s", leader)
+			blame(names...).
+			remedy("check the network to %s", leader)
 	}
 }
 
@@ -167,7 +183,7 @@ func (d *diagnosis) lacksQuorum() bool {
 }
 
 // majorityAdvice returns the remedy for a majority that does not return.
-func (d *diagnosis) majorityAdvice() string {
+func (d *diagnosis) majorityAdvice() advice {
 	best := d.bestInformed().Status
 	if slices.ContainsFunc(best.Findings, func(f kithtype.Finding) bool { return f.Code == nodeRemoved.code }) {
 		return resetAdvice(best)

@@ -63,9 +63,9 @@ func (d *diagnosis) clocks() {
 			if offset < 0 {
 				direction = "behind"
 			}
-			d.add(clockOffset, n.Status.Name, "the clock of %s is %v %s the others: cron jobs and logs there have the wrong time",
+			d.add(clockOffset, n.Status.Name, "the clock of %s is %v %s the others, so cron jobs and logs there have the wrong time",
 				n.Status.Name, offset.Abs().Round(100*time.Millisecond), direction).
-				remedy("; run `timedatectl set-ntp true` there")
+				remedy("on that machine, run").run("timedatectl set-ntp true")
 		}
 	}
 
@@ -87,7 +87,7 @@ func (d *diagnosis) disks() {
 		if HasSlowSyncs(&n.Checkup) && !n.DiskRecovered {
 			d.add(diskSlow, n.Status.Name, "one in 100 writes to the disk of %s takes %v or more, which slows that node",
 				n.Status.Name, n.SyncP99.Round(time.Millisecond)).
-				remedy(": see what else uses %s (`iostat -x 1`), or move it to a faster disk", n.Status.Dir)
+				remedy("move %s to a faster disk, or see what else uses the disk with", n.Status.Dir).run("iostat -x 1")
 		}
 		slowest = max(slowest, n.SyncP99)
 		if n.DiskFree < 0 {
@@ -95,9 +95,9 @@ func (d *diagnosis) disks() {
 		}
 		if need := minDiskFree + 2*n.Consensus.StateBytes; n.DiskFree < need {
 			d.add(diskLow, n.Status.Name,
-				"the disk of %s has %d MiB left, and the node may need %d MiB: when it is full, the node stops writing",
+				"the disk of %s has %d MiB left, and the node may need %d MiB; it stops writing when the disk is full",
 				n.Status.Name, n.DiskFree>>20, need>>20).
-				remedy("; free some (`du -x %s | sort -n`)", phrase.Word(filepath.Dir(n.Status.Dir)))
+				remedy("free some space; you can find large directories with").run("du -x %s | sort -n", phrase.Word(filepath.Dir(n.Status.Dir)))
 		}
 		if least < 0 || n.DiskFree < least {
 			least = n.DiskFree
@@ -127,11 +127,11 @@ func (d *diagnosis) files() {
 		case n.OpenFiles > n.MaxFiles/5*4:
 			d.add(descriptorsLow, n.Status.Name, "%s uses %d of %d file descriptors, and accepts no connections when none is left",
 				n.Status.Name, n.OpenFiles, n.MaxFiles).
-				remedy(": %s", remedy)
+				remedy("%s", remedy)
 		case n.MaxFiles < minFiles:
 			d.add(descriptorsLow, n.Status.Name, "%s may use only %d file descriptors, which limits its connections",
 				n.Status.Name, n.MaxFiles).
-				remedy(": %s", remedy)
+				remedy("%s", remedy)
 		}
 		most = max(most, n.OpenFiles)
 	}
@@ -151,7 +151,7 @@ func (d *diagnosis) quota() {
 		d.lockQuota(held, n.LockLimit)
 		if used -= min(n.LockBytes, used); used > limit/5*4 {
 			d.add(quotaLow, "", "the keys take %d of %d MiB, and writes fail at the limit", used>>20, limit>>20).
-				remedy(": delete some, or raise it with `kith limits state_bytes=%dMiB` if all nodes have the memory", limit>>19)
+				remedy("delete some keys or, if all nodes have the memory, raise the limit with").run("kith limits state_bytes=%dMiB", limit>>19)
 		}
 
 		d.fine(aboutQuota, "the keys take %d of %d MiB, locks and shards %d of %d MiB", used>>20, limit>>20, held>>20, n.LockLimit>>20)
@@ -171,8 +171,8 @@ func (d *diagnosis) lockQuota(used, limit uint64) {
 	}
 	d.add(k, "", "locks, shards and sessions take %s of %s, an eighth of state_bytes, and new ones fail at the limit",
 		phrase.Size(int64(used)), phrase.Size(int64(limit))).
-		remedy(": look for a leak with `kith locks` and `kith sessions`, or raise it with `kith limits state_bytes=%dMiB`",
-			16*max(used, limit)>>20)
+		remedy("look for a leak with `kith locks` and `kith sessions`, or raise the limit with").
+		run("kith limits state_bytes=%dMiB", 16*max(used, limit)>>20)
 }
 
 // baseMiB is what a node needs for the tail of its log, its history and its buffers.
@@ -182,9 +182,9 @@ const baseMiB = 64
 // benchmark "memory" checks both factors.
 func (d *diagnosis) memory() {
 	for _, n := range d.nodes {
-		factor, remedy := 3.0, "set GOMEMLIMIT to nine tenths of that"
+		factor, remedy := 3.0, advice{text: "set GOMEMLIMIT to nine tenths of that"}
 		if n.MemoryCollected {
-			factor, remedy = 1.5, "give it more, with a GOMEMLIMIT of nine tenths if you set one"
+			factor, remedy = 1.5, advice{text: "give it more, with a GOMEMLIMIT of nine tenths if you set one"}
 		}
 
 		need, has := int64(factor*float64(n.StateLimit))>>20+baseMiB, (n.MemoryLimit+1<<19)>>20
@@ -192,11 +192,11 @@ func (d *diagnosis) memory() {
 			continue
 		}
 		if fits := int64(float64(has-baseMiB) / factor); fits > 0 {
-			remedy += fmt.Sprintf(", or lower the quota with `kith limits state_bytes=%dMiB`", fits)
+			remedy = advice{remedy.text + ", or lower the quota with", fmt.Sprintf("kith limits state_bytes=%dMiB", fits)}
 		}
 		d.add(memoryLow, n.Status.Name,
 			"%s needs %d MiB when the keys fill their quota, and has %d MiB by its cgroup or GOMEMLIMIT",
 			n.Status.Name, need, has).
-			remedy(": %s", remedy)
+			advise(remedy)
 	}
 }

@@ -44,6 +44,7 @@ func TestScripts(t *testing.T) {
 			}
 
 			found := health.Diagnose(facts)
+			checkParts(t, d, found)
 			if facts.Node != nil {
 				checkDoctorAgrees(t, d, facts.Node.Checkup, found)
 			}
@@ -52,13 +53,32 @@ func TestScripts(t *testing.T) {
 	})
 }
 
+// checkParts checks that each finding's text consists of its parts, and that no finding repeats the
+// advice for a lost majority.
+func checkParts(t *testing.T, d *datadriven.TestData, found health.Findings) {
+	recovers := 0
+	for _, f := range found {
+		for _, part := range []string{f.Summary, f.Detail, f.Advice, f.Command, f.Cause, f.Remedy} {
+			if !strings.Contains(strings.ToLower(f.Text), strings.ToLower(part)) {
+				t.Errorf("%s: the text of %s lacks %q", d.Pos, f.Code, part)
+			}
+		}
+		if strings.Contains(f.Text, "lost for good") || f.Command == "kith recover" {
+			recovers++
+		}
+	}
+
+	if recovers > 1 {
+		t.Errorf("%s: %d findings have the advice for a lost majority", d.Pos, recovers)
+	}
+}
+
 // checkDoctorAgrees checks that doctor repeats what a node has found.
 func checkDoctorAgrees(t *testing.T, d *datadriven.TestData, c kithtype.Checkup, own health.Findings) {
 	doctor := func() []kithtype.Finding {
 		return health.Diagnose(health.Facts{Cluster: &health.Cluster{Reports: []health.Report{{Checkup: c}}}}).List()
 	}
 
-	c.Status.Problems, c.Faults, c.Warnings = own.Problems(), own.Own(kithtype.LevelProblem), own.Own(kithtype.LevelWarning)
 	c.Status.Findings, c.Status.Notices = health.SplitNotices(own.List())
 	for _, f := range own {
 		if !slices.ContainsFunc(doctor(), func(g kithtype.Finding) bool { return g.Code == f.Code && g.Level == f.Level }) {
@@ -72,6 +92,9 @@ func describe(found health.Findings, withOK bool) string {
 	for _, f := range found {
 		if f.Level != kithtype.LevelOK {
 			fmt.Fprintf(&out, "%s %s(%s): %s\n", f.Level, f.Code, f.Subject, f.Text)
+			if blamed := f.Nodes.String(); blamed != f.Subject {
+				fmt.Fprintf(&out, "  at fault: %s\n", cmp.Or(blamed, "no node"))
+			}
 		} else if withOK {
 			fmt.Fprintf(&out, "ok %s: %s\n", f.About, f.Text)
 		}

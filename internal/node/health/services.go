@@ -22,8 +22,9 @@ func (d *diagnosis) services(views []service.View) {
 		}
 
 		all := phrase.Count(len(view.Instances)+len(withdrawn), "instance")
-		d.add(instanceWithdrawn, view.Name, "%s has %s, of which %d withdrew, such as %s: %s",
-			view.Name, all, len(withdrawn), withdrawn[0].Address, withdrawn[0].Reason).
-			remedy("; `kith services %s` lists them", phrase.Operands(view.Name))
+		d.add(instanceWithdrawn, "", "%s has %s, of which %d withdrew, such as %s", view.Name, all, len(withdrawn), withdrawn[0].Address).
+			of(view.Name).
+			because(withdrawn[0].Reason).
+			remedy("list them with").run("kith services %s", phrase.Operands(view.Name))
 	}
 }

@@ -24,6 +24,6 @@ func (d *diagnosis) stragglers(n *Node) {
 
 		d.add(workNotStopped, n.Status.Name, "%s was told to stop %v ago (%s) and has not%s",
 			w.Name, w.For.Round(time.Second), w.Cause, others).
-			remedy(": it blocks the next holder or runs beside it; restart the program, and make the work end with the context that kith gives it")
+			remedy("it blocks the next holder or runs beside it, so restart the program, and make the work end with the context that kith gives it")
 	}
 }

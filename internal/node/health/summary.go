@@ -18,8 +18,7 @@ func Summary(s kithtype.Status) string {
 		case f.Code == peerMissing.code:
 			missing = append(missing, f.Cause)
 		case f.Code == conditionUnmet.code:
-			name, _, _ := strings.Cut(strings.TrimPrefix(f.Cause, unmetPrefix), ": ")
-			waits = append(waits, fmt.Sprintf("the readiness condition %q fails", name))
+			waits = append(waits, strings.ToLower(f.Summary[:1])+f.Summary[1:]) // without the error of the check
 		case f.Unready:
 			waits = append(waits, f.Cause)
 		}

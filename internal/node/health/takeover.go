@@ -30,7 +30,7 @@ func (d *diagnosis) takeovers(n *Node) {
 			added++
 			d.add(takeoverWaits, h.Name, "%s is silent, and a takeover of its locks, groups and shards waits for its session's TTL of %v",
 				h.Name, h.TTL).
-				remedy("; Config.SessionTTL and Config.LongestSessionTTL (--session-ttl, --longest-session-ttl) limit that time")
+				remedy("Config.SessionTTL and Config.LongestSessionTTL (--session-ttl, --longest-session-ttl) limit that time")
 		}
 	}
 }

@@ -364,7 +364,7 @@ func TestCheckupOutlastsHungFiles(t *testing.T) {
 		node.AddWarnings(func() []string { <-release; return nil })
 		node.RequireForReady("cache", func() error { return errors.New("loading") })
 
-		if found := sim.Diagnose(t, c, node); !sim.Blames(found, "alpha", "disk that hangs") || !sim.Blames(found, "alpha", "not ready: cache: loading") {
+		if found := sim.Diagnose(t, c, node); !sim.Blames(found, "alpha", "disk that hangs") || !sim.Blames(found, "alpha", `"cache" fails: loading`) {
 			t.Errorf("doctor finds:\n%s", sim.FaultsText(found))
 		}
 	})

@@ -64,7 +64,7 @@ func TestRemovalIsPlannedStop(t *testing.T) {
 		"by the lists": func(t *testing.T, c *kithtest.Cluster) {
 			setOnAll(t, c, sim.Sublist(c.Peers(), kithtest.Names(3)...))
 			alpha := c.Node("alpha")
-			c.Await("the notice", func() bool { return reportsText(alpha, "`kith peers remove delta` ends the wait") })
+			c.Await("the notice", func() bool { return reportsText(alpha, "to end the wait, run `kith peers remove delta`") })
 			if time.Sleep(80 * time.Second); !sim.IsListed(alpha, "delta") || len(alpha.Status().Findings) > 0 {
 				t.Errorf("during the wait: %v", alpha.Status().Findings)
 			}
