@@ -30,6 +30,8 @@ type Codec[T any] interface {
 // Methods with a pointer receiver apply as in json.Marshal(value), and also where the value would not
 // come back equal without them, as for a big.Int. To check a value with interfaces or with such
 // methods, Encode decodes it, which costs several times as much as encoding.
+//
+// kith does not check a codec of your own.
 func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 
 type jsonCodec[T any] struct{}

@@ -68,6 +68,14 @@ const maxChanges = 256
 // higher than the cluster's revision, because the cluster has lost its state. It cannot detect such
 // a loss if the new cluster has already passed that revision.
 //
+// The current state has only the latest value of each key, sorted by name. If the order of the
+// writes matters, collect the keys until [Synced], and sort them by Revision.
+//
+// A write returns before a watch has yielded its change, even on the same node. To wait for your own
+// write, read until the watch has reached the revision that the write returned. A watch sees only
+// the revisions within its prefix, so a wait for another key's revision may never end. As a barrier,
+// write a key within the prefix, and wait for that revision.
+//
 // While the reader is reading the current state, the node keeps that state in memory, including
 // values that have been replaced since.
 //

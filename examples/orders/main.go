@@ -75,7 +75,7 @@ func lead(ctx context.Context, node *kith.Node) error {
 	if err != nil {
 		return err
 	}
-	defer node.Unhandle("order")
+	defer node.Unhandle("order") // later calls are not done, and go to the next leader
 
 	slog.Info("leading")
 	<-ctx.Done()

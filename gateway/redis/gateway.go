@@ -54,8 +54,9 @@ type Options struct {
 	// password apply to the Sentinels, and also to the servers unless the options username or
 	// password are given.
 	//
-	// Other options are those of go-redis. The gateway overrides those for the protocol, retries, and the
-	// time-outs of dials, reads and writes, because its promises depend on them. New logs a warning for them.
+	// The URL may also have go-redis's options. The gateway's promises depend on the protocol, the
+	// retries, and the time-outs of dials, reads and writes. So it ignores options that set these,
+	// and New logs a warning.
 	URL string
 	// TLS configures the connections of a rediss:// URL, for example with a client certificate or a
 	// private CA. Nil trusts the CAs of the system. New makes a copy.

@@ -53,8 +53,8 @@
 // Only the node's user and root may call functions, at the sockets and over HTTP. The protocol has no token, so other
 // callers need [Options].Open (--socket-open), or an insecure node. The permissions of the sockets then follow the umask,
 // and the HTTP entry serves everyone but web pages. It sends responses to any URL that a client names, so let only
-// trusted clients reach it. Only Linux tells which user calls over HTTP: elsewhere, a node with a cluster key needs Open
-// for that. Directories that belong to another user are not used.
+// trusted clients reach it. Only Linux identifies the user of an HTTP connection: elsewhere, a node with a cluster
+// key needs Open to serve HTTP. Directories that belong to another user are not used.
 //
 // A provider creates the sockets of its own tasks, so its umask decides who can call them directly.
 package unixsocket

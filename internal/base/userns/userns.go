@@ -1,7 +1,7 @@
-// Package userns tells which user IDs are ambiguous in the user namespace of this process.
+// Package userns reports which user IDs are ambiguous in the user namespace of this process.
 //
-// Linux shows every user that a namespace does not map as one ID, usually that of nobody. So a file
-// or a socket with that ID may belong to root, to a stranger or, if the process runs with that ID,
+// Linux shows every user that a namespace does not map as one ID, usually the ID of "nobody". So a
+// file or a socket with that ID may belong to root, to a stranger or, if the process runs with that ID,
 // to the process's own user.
 package userns
 
@@ -22,7 +22,7 @@ func IsAmbiguous(uid uint32) bool {
 	return runtime.GOOS == "linux" && uid != 0 && hasUnmappedUsers() && uid == overflowID()
 }
 
-// hasUnmappedUsers also reports true if /proc does not tell.
+// hasUnmappedUsers also reports true if it cannot read the mapping from /proc.
 func hasUnmappedUsers() bool {
 	mapping, err := os.ReadFile("/proc/self/uid_map")
 	if errors.Is(err, fs.ErrNotExist) {
