@@ -44,7 +44,7 @@ zone:
   ofPods: []
 
 # The locks of a killed container pass on at once, unless a proxy or NAT between the pods changes
-# source ports. Set at most one of these; see "Crashes" in docs/kubernetes.md.
+# source ports. Set at most one of these; see "Crashes" in docs/reference/chart.md.
 noCrashDetection: false # always wait for the session's TTL
 refusalMeansCrash: false # take a refused connection for a crash, which a firewall or proxy can fake
 

@@ -130,14 +130,14 @@ func main() {}
 `
 
 // buildBesideHashiCorp adds kith to a program that uses hashicorp/raft. It needs only the remedy
-// of docs/install.md, and inherits no tools.
+// of docs/reference/packages.md, and inherits no tools.
 func buildBesideHashiCorp(t *testing.T, env []string, modules ...string) {
 	user := newShell(t, t.TempDir(), env...)
 	must(t, os.WriteFile(filepath.Join(user.dir, "main.go"), []byte(besideHashiCorp), 0o644))
 
 	user.run("go", "mod", "init", "example.com/hello")
 	user.run("go", "get", "github.com/hashicorp/raft@v1.7.3", "github.com/hashicorp/raft-boltdb/v2@v2.3.1")
-	remedy := regexp.MustCompile(`mod edit -replace .*`).FindString(readFile(t, checkout(t), "docs/install.md"))
+	remedy := regexp.MustCompile(`mod edit -replace .*`).FindString(readFile(t, checkout(t), "docs/reference/packages.md"))
 	user.run("go", strings.Fields(remedy)...)
 	for _, m := range modules {
 		user.run("go", "get", m)

@@ -121,7 +121,7 @@ func testService(t *testing.T, deb string) {
 		systemctl restart kith`)
 	s.want("stat -c '%U %G %a' /etc/private; rm /etc/kith/link", "root root 600")
 
-	t.Log("the permissions of docs/install.md take effect")
+	t.Log("the permissions of docs/reference/packages.md take effect")
 	s.run(`install -d -o kith /mnt/backups
 		printf '%s\n' '[Service]' ReadWritePaths=/mnt/backups RuntimeDirectory=kith \
 			CapabilityBoundingSet=CAP_NET_BIND_SERVICE AmbientCapabilities=CAP_NET_BIND_SERVICE \
