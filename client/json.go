@@ -1,7 +1,9 @@
 package client
 
 import (
-	"encoding/json"
+	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"strconv"
@@ -19,46 +21,42 @@ type base64Value struct {
 }
 
 // MarshalJSON encodes v.
-func (v Value) MarshalJSON() ([]byte, error) {
-	if utf8.Valid(v) {
-		text, err := json.Marshal(string(v))
-		if len(text) <= httpwire.MaxReply/2 { // otherwise most of it is escaped
-			return text, err
-		}
+func (v Value) MarshalJSON() ([]byte, error) { return json.Marshal(v, httpwire.JSON) }
+
+// MarshalJSONTo is MarshalJSON without a second pass over the text.
+func (v Value) MarshalJSONTo(e *jsontext.Encoder) error {
+	if utf8.Valid(v) && fitsAsText(v) {
+		return e.WriteToken(jsontext.String(string(v)))
 	}
-	return json.Marshal(base64Value{(*[]byte)(&v)})
+	return json.MarshalEncode(e, base64Value{(*[]byte)(&v)})
 }
 
-// plainString returns the content of a JSON string that needs no decoding.
-func plainString(data []byte) (text []byte, ok bool) {
-	if len(data) < 2 || data[0] != '"' || data[len(data)-1] != '"' {
-		return nil, false
+// fitsAsText returns false for a large text of which most would be escaped.
+func fitsAsText(text []byte) bool {
+	const limit, longestEscape = httpwire.MaxReply / 2, len(`\u0000`)
+	if len(text) < limit/longestEscape {
+		return true
 	}
 
-	text = data[1 : len(data)-1]
-	for _, c := range text {
-		if c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' {
-			return nil, false
-		}
-	}
-	return text, true
+	quoted, _ := json.Marshal(string(text), httpwire.JSON) // strings always encode
+	return len(quoted) <= limit
 }
 
 // UnmarshalJSON decodes v.
-func (v *Value) UnmarshalJSON(data []byte) error {
-	if text, ok := plainString(data); ok {
-		*v = append(Value{}, text...)
-		return nil
-	}
-	if len(data) > 0 && data[0] == '"' {
-		var text string
-		err := json.Unmarshal(data, &text)
-		*v = Value(text)
+func (v *Value) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, v, httpwire.JSON) }
+
+// UnmarshalJSONFrom is UnmarshalJSON without a second pass over the text.
+func (v *Value) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	if d.PeekKind() == '"' {
+		quoted, err := d.ReadValue()
+		if err == nil {
+			*v, _ = jsontext.AppendUnquote(make(Value, 0, len(quoted)), quoted) // the decoder has checked it
+		}
 		return err
 	}
 
 	var b base64Value
-	if err := httpwire.DecodeStrict(data, &b); err != nil || b.Base64 == nil {
+	if err := json.UnmarshalDecode(d, &b, json.RejectUnknownMembers(true)); err != nil || b.Base64 == nil {
 		return errors.New(`a value is a string, or {"base64": "…"}`)
 	}
 
@@ -79,10 +77,7 @@ func (n *Int64) UnmarshalJSON(data []byte) error {
 		return nil
 	}
 
-	text, quoted := plainString(data)
-	if !quoted {
-		text = data
-	}
+	text := bytes.TrimSuffix(bytes.TrimPrefix(data, []byte(`"`)), []byte(`"`))
 	value, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil {
 		return fmt.Errorf("%.40s is not an integer of 64 bits", data)

@@ -2,12 +2,13 @@ package client
 
 import (
 	"context"
-	"encoding/json"
+	"encoding/json/v2"
 	"iter"
 	"net/http"
 	"net/url"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -152,13 +153,9 @@ func (c *changeCursor) advance(change kv.Change, yield func(kv.Change) bool) boo
 
 // decodeChange decodes an event of a stream of keys.
 func decodeChange(_, data string) (change kv.Change, known bool, err error) {
-	k, ok := scanChange(data)
-	if !ok {
-		var unusual KeyChange // escapes to the heap
-		if err := json.Unmarshal([]byte(data), &unusual); err != nil {
-			return kv.Change{}, false, err
-		}
-		k = unusual
+	var k KeyChange
+	if err := json.Unmarshal([]byte(data), &k, httpwire.JSON); err != nil {
+		return kv.Change{}, false, err
 	}
 
 	change, known = k.change()

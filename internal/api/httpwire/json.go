@@ -3,9 +3,14 @@ package httpwire
 import (
 	"bytes"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 )
+
+// JSON makes encoding/json/v2 write and accept what encoding/json does. It only saves the pass in which
+// that package checks the syntax before it decodes.
+var JSON = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
 
 // DecodeStrict decodes a JSON object without unknown fields.
 func DecodeStrict(text []byte, v any) error {

@@ -4,7 +4,9 @@ package jsonarray
 
 import (
 	"bytes"
-	"encoding/json"
+	jsonv1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"io"
 )
 
@@ -14,20 +16,20 @@ type Writer struct {
 	out     io.Writer
 	prefix  string
 	text    bytes.Buffer
-	encoder *json.Encoder
+	options json.Options
 	begun   bool
 }
 
 // NewWriter returns a writer for an array whose last line begins with prefix. It writes nothing yet.
 func NewWriter(out io.Writer, prefix string) *Writer {
-	w := &Writer{out: out, prefix: prefix}
-	w.encoder = json.NewEncoder(&w.text)
-	w.encoder.SetIndent(prefix+"  ", "  ")
-	return w
+	options := json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.WithIndentPrefix(prefix+"  "), jsontext.WithIndent("  "))
+	return &Writer{out: out, prefix: prefix, options: options}
 }
 
-// SetEscapeHTML works like the same method of [json.Encoder].
-func (w *Writer) SetEscapeHTML(on bool) { w.encoder.SetEscapeHTML(on) }
+// SetEscapeHTML says whether <, > and & are escaped in strings. By default they are.
+func (w *Writer) SetEscapeHTML(on bool) {
+	w.options = json.JoinOptions(w.options, jsontext.EscapeForHTML(on))
+}
 
 // Add writes an element. It returns an error if encoding or writing fails.
 func (w *Writer) Add(element any) error {
@@ -38,12 +40,12 @@ func (w *Writer) Add(element any) error {
 
 	w.text.Reset()
 	w.text.WriteString(separator + w.prefix + "  ")
-	if err := w.encoder.Encode(element); err != nil {
+	if err := json.MarshalWrite(&w.text, element, w.options); err != nil {
 		return err
 	}
 
 	w.begun = true
-	_, err := w.out.Write(bytes.TrimSuffix(w.text.Bytes(), []byte("\n")))
+	_, err := w.out.Write(w.text.Bytes())
 	return err
 }
 

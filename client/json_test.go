@@ -1,34 +1,46 @@
 package client
 
 import (
+	"bytes"
 	"encoding/json"
 	"math"
 	"reflect"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/kith-go/kith/kv"
 )
 
-// usualChanges must not need package json.
-var usualChanges = []KeyChange{
-	{Kind: "synced", Revision: 7, Last: true},
-	{Kind: "deleted", Key: "a/b", Revision: math.MaxUint64, Previous: 3},
-	{Kind: "written", Key: "k", Value: &Value{}, Revision: 1, Created: 1, Existing: true},
-	{Kind: "written", Key: "k", Value: new(Value("a, b}")), Revision: 9, Created: 1, Previous: 4, Ephemeral: true, Last: true},
-}
-
-func TestScanChangeReadsWhatTheServerSends(t *testing.T) {
-	for _, want := range usualChanges {
-		text, _ := json.Marshal(want)
-		if got, ok := scanChange(string(text)); !ok || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %+v, %v", text, got, ok)
-		}
+// FuzzValue wants a value to be written as package json writes a string or bytes, and to come back.
+func FuzzValue(f *testing.F) {
+	for _, seed := range []string{"", "a", "<\"é\u2028\\\n>", "\xff", "\x00"} {
+		f.Add([]byte(seed))
 	}
+
+	f.Fuzz(func(t *testing.T, data []byte) {
+		want, _ := json.Marshal(map[string][]byte{"base64": data})
+		if utf8.Valid(data) {
+			want, _ = json.Marshal(string(data))
+		}
+		direct, _ := Value(data).MarshalJSON()
+		if got, err := json.Marshal(Value(data)); !bytes.Equal(got, want) || !bytes.Equal(direct, want) {
+			t.Fatalf("got %s and %s, %v; want %s", got, direct, err, want)
+		}
+
+		var back Value
+		if err := back.UnmarshalJSON(want); err != nil || back == nil || !bytes.Equal(back, data) {
+			t.Fatalf("%s came back as %q, %v", want, back, err)
+		}
+	})
 }
 
 // FuzzDecodeChange compares decodeChange with package json.
 func FuzzDecodeChange(f *testing.F) {
-	for _, k := range usualChanges {
+	for _, k := range []KeyChange{
+		{Kind: "synced", Revision: 7, Last: true},
+		{Kind: "deleted", Key: "a/b", Revision: math.MaxUint64, Previous: 3},
+		{Kind: "written", Key: "k", Value: &Value{}, Revision: 1, Created: 1, Existing: true},
+	} {
 		text, _ := json.Marshal(k)
 		f.Add(string(text))
 	}
