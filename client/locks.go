@@ -45,6 +45,10 @@ type JoinOptions struct {
 	// Preempt, if not 0, has the effect of group.Preempt. The member counts as ready when its agent
 	// is ready. Preempt needs ByPID.
 	Preempt time.Duration
+	// GiveWay, if not 0, is the number of leaders, and makes the member follow a drain of its agent as
+	// Group.Lead does. When it must give way, its context or Join ends with [ErrRevoked]: leave, and join
+	// again. It has no effect if the client has several addresses.
+	GiveWay int
 }
 
 // Held is a lock that the session holds. Its methods are safe for concurrent use.
@@ -57,7 +61,8 @@ type Member struct{ *heldSlot }
 type heldSlot struct {
 	session  *Session
 	queue    string
-	path     string // the queue's URL path
+	path     string      // the queue's URL path
+	header   http.Header // of the request that has taken the slot
 	name     string
 	token    uint64
 	position atomic.Int64
@@ -167,6 +172,9 @@ func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member
 	if o.Preempt != 0 {
 		r.query.Set("preempt", o.Preempt.String())
 	}
+	if o.GiveWay != 0 && len(s.c.agents) == 1 {
+		r.header = http.Header{httpwire.GiveWayHeader: {strconv.Itoa(o.GiveWay)}}
+	}
 
 	h, err := s.enter(ctx, r, o.Name)
 	return Member{h}, err
@@ -263,7 +271,7 @@ func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*
 	}
 
 	position, _ := strconv.ParseInt(header.Get(httpwire.PositionHeader), 10, 64)
-	h := &heldSlot{session: s, queue: r.name, path: r.path, name: r.query.Get("name"), token: token}
+	h := &heldSlot{session: s, queue: r.name, path: r.path, header: r.header, name: r.query.Get("name"), token: token}
 	if h.name == "" {
 		h.name = s.c.id
 	}
@@ -327,7 +335,7 @@ func (h *heldSlot) watch(shared bool) error {
 		c = c.As("")
 	}
 
-	r := request{op: "watch", path: h.path, query: h.byToken(), shared: shared}
+	r := request{op: "watch", path: h.path, query: h.byToken(), header: h.header, shared: shared}
 	for view, err := range c.followQueue(h.ctx, r) {
 		if err != nil {
 			return err

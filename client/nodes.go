@@ -52,6 +52,8 @@ type NodeInfo struct {
 	Voter bool `json:"voter,omitempty"`
 	// Observer marks an observer. It is listed only while it runs.
 	Observer bool `json:"observer,omitempty"`
+	// Drains says why the node drains, "" if it does not.
+	Drains string `json:"drains,omitempty"`
 	// InPeersFile is whether the list of peers has the node. FilePID and FileAddress are the PID and
 	// the address in the list. Each is set only if it differs from the node's own.
 	InPeersFile bool   `json:"in_peers_file"`

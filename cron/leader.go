@@ -38,6 +38,9 @@ type leader struct {
 	resign      context.CancelFunc // ends the term
 	close       func()
 
+	// staying ends when the leader must hand the job over: the schedule or the node drains.
+	staying context.Context
+
 	record   record
 	since    time.Time   // when this leader took over, by the job's clock
 	active   []time.Time // fire times of the calls in progress
@@ -51,6 +54,7 @@ func (s *Schedule) newLeader(held context.Context, j *job) *leader {
 	l := &leader{
 		job:      j,
 		owner:    s,
+		staying:  s.scheduling,
 		store:    store{keys: s.node.KV(), key: Prefix + j.name, writes: s.writes},
 		finished: make(chan callEnd),
 	}
@@ -79,6 +83,7 @@ func (l *leader) lead(scheduling context.Context) error {
 	leading, stop := context.WithCancel(scheduling)
 	defer stop()
 	defer context.AfterFunc(l.term, stop)()
+	defer context.AfterFunc(l.staying, stop)()
 
 	if err := l.takeOver(leading); err != nil {
 		return err
@@ -105,13 +110,13 @@ func (l *leader) lead(scheduling context.Context) error {
 	return err
 }
 
-// awaitCalls waits for the calls in progress. While the schedule drains, it leaves detached calls
+// awaitCalls waits for the calls in progress. While it hands the job over, it leaves detached calls
 // to the next leader.
 func (l *leader) awaitCalls() {
 	var detached time.Time // from then on the calls continue without this leader
 	for len(l.active) > 0 {
-		if l.owner.scheduling.Err() == nil {
-			l.wait(l.owner.scheduling.Done(), maxSleep)
+		if l.staying.Err() == nil {
+			l.wait(l.staying.Done(), maxSleep)
 			continue
 		}
 

@@ -48,12 +48,13 @@ func ByPID(leaders int) Option {
 	}
 }
 
-// Preempt lets a waiting member take over from a leader with a higher PID, once its node has been
+// Preempt lets a member take over from a leader with a higher PID, once its node has been
 // ready for d without interruption. Ready means that kith's Node.CheckReady passes. The option needs
 // [ByPID], and d must be at least a second. Nodes without a PID, such as observers, never preempt.
 //
-// The member revokes the leader with the highest PID, as [Group.Revoke] does, so that leader stops
-// first. Only the first waiting member preempts, and only while no leader is revoked.
+// The leaders end up in the order of their PIDs, so the lowest PID is the primary. For that, each
+// leader that is ahead of a lower PID is revoked once, as by [Group.Revoke], and joins again. They stop
+// one at a time. A member whose node drains never preempts.
 //
 // Each attempt doubles d for the node's next attempt, up to an hour, so that a member that keeps
 // failing or restarting causes no flapping. The key kith/preempted/GROUP/PID counts the attempts;

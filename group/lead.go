@@ -4,17 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/leasectx"
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/queue"
 )
 
 const (
 	leaveTimeout       = 5 * time.Second
 	minPause, maxPause = 50 * time.Millisecond, 5 * time.Second
+	// fitMemberTime is how long a draining member delays its function. A fit member may be about to
+	// join, or to join again.
+	fitMemberTime = time.Second
 )
 
 // Lead joins the group, waits until the member is among the first n, and runs fn. In a program of
@@ -23,7 +28,7 @@ const (
 // The context of fn ends when ctx ends, or when the position is about to be lost. It always ends
 // before another member can take the position. fn must return soon after that. The member keeps its
 // position until fn has returned, if the session lasts that long. [MemberOf] returns the member
-// from the context, for example for kv.IfHeld.
+// from the context, for example for kv.IfHeld or [Member.WatchPosition].
 //
 // Node.Leave also ends the context of fn, after it has given the node's running handlers a head
 // start. From then on, the member keeps its position until fn and the handlers have returned, for
@@ -37,6 +42,10 @@ const (
 // until fn returns, ignores the result, and begins again. It never runs fn twice at the same time.
 // While the node has lost its state or is removed from the cluster, Lead waits until the node is a
 // member again.
+//
+// While the node drains (see kith's Node.Drain), the member gives way to members on other nodes: its
+// context ends with ErrRevoked, and it joins again behind them. One leader stops for each member that
+// can replace it. If there is none, only the first leader stops, to become the last.
 //
 // Lead blocks until one of these happens:
 //
@@ -57,6 +66,8 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 
 	result := outcome.NotDone // until fn has run
 	fail := func(err error) error { return outcome.Exactly(op, g.name, err, result) }
+
+	options = append(slices.Clip(options), func(o *joinOptions) { o.request.GivesWay = n })
 
 	var last *Member
 	defer func() {
@@ -79,6 +90,8 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 			}
 			if ran {
 				result = outcome.Unknown
+			}
+			if ran || context.Cause(member.Context()) == ErrRevoked {
 				backoff.Reset()
 			}
 		}
@@ -115,7 +128,9 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 		defer cancel()
 		m.Leave(ctx)
 	}()
-	err = m.slot.Await(ctx, n)
+	if err = m.slot.Await(ctx, n); err == nil && m.group.queues.Drains() {
+		wakeup.Sleep(m.Context(), fitMemberTime)
+	}
 	if err != nil || ctx.Err() != nil {
 		return false, errPositionLost
 	}

@@ -165,7 +165,7 @@ func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger)
 		name:     node.Status().Name,
 		log:      log,
 		ttl:      ttl,
-		holders:  backend.New(node.Sys()).Holders(),
+		holders:  backend.New(node.Sys()).Holders(&node.Duties().Drain),
 		sessions: make(map[backend.Owner]*session),
 		renewed:  make(map[string]*renewedSession),
 		places:   p,

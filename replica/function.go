@@ -14,12 +14,16 @@ var errReturnedEarly = errors.New("it has returned before the stop; run work tha
 type function struct {
 	name string
 	run  func(context.Context) error
-	done chan struct{} // closed when the function has returned, and its result is recorded
+	stop <-chan struct{} // closed when a function of Accept should return; nil for others
+	done chan struct{}   // closed when the function has returned, and its result is recorded
 }
 
 func newFunction(origin string, run func(context.Context) error) *function {
 	return &function{name: "the function of " + origin, run: run, done: make(chan struct{})}
 }
+
+// dismissed reports whether a function of Accept was asked to return.
+func (f *function) dismissed() bool { return wakeup.IsClosed(f.stop) }
 
 // start runs the function in a goroutine, which the stop waits for.
 func (f *function) start(r *Replica) {
@@ -27,7 +31,7 @@ func (f *function) start(r *Replica) {
 		defer close(f.done)
 
 		err := f.run(r.life)
-		if r.isStopping() && (err == nil || reportsStop(err)) {
+		if (r.isStopping() || f.dismissed()) && (err == nil || reportsStop(err)) {
 			return
 		}
 		if err == nil {

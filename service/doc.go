@@ -18,6 +18,9 @@
 //		balancer.Set(view.Addresses())
 //	}
 //
+// An instance is also withdrawn while its node or agent drains, if another instance serves. It then
+// stays in [View.Fallback].
+//
 // A watch keeps its last list while the cluster has no majority, and marks it with [View.Stale].
 // Keep using those addresses. An empty list always means that the service has no instances.
 //

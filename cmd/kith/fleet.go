@@ -42,7 +42,7 @@ func rankOfNode(n client.NodeInfo) int {
 	switch {
 	case n.Voter:
 		return rankVoter
-	case n.Missing() || n.Unreachable || n.FilePID != 0 || n.FileAddress != "":
+	case n.Missing() || n.Unreachable || n.Drains != "" || n.FilePID != 0 || n.FileAddress != "":
 		return rankProblem
 	case n.Self:
 		return rankSelf

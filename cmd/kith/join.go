@@ -26,6 +26,7 @@ type groupMember struct {
 	data    string
 	byPID   int // the number of leaders; 0 for the order of arrival
 	preempt time.Duration
+	giveWay int // the number of leaders; 0 if the member ignores drains
 }
 
 // keep joins the group and calls serve with the member, again and again until serve returns true or
@@ -61,7 +62,7 @@ func (m *groupMember) once(ctx context.Context, serve func(context.Context, *ses
 		return !temporary(err), err
 	}
 	defer s.close(ctx, m.app)
-	member, err := s.Join(ctx, m.group, client.JoinOptions{Name: s.name, Data: []byte(m.data), ByPID: m.byPID, Preempt: m.preempt})
+	member, err := s.Join(ctx, m.group, client.JoinOptions{Name: s.name, Data: []byte(m.data), ByPID: m.byPID, Preempt: m.preempt, GiveWay: m.giveWay})
 	if err != nil {
 		return !temporary(err) && !errors.Is(err, client.ErrRevoked), err
 	}

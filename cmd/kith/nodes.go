@@ -127,6 +127,9 @@ func nodeNote(n client.NodeInfo, hasFile, markVoter bool) string {
 	if n.Self {
 		notes = append(notes, "this agent")
 	}
+	if n.Drains != "" {
+		notes = append(notes, "drains: "+n.Drains)
+	}
 	if hasFile && !n.InPeersFile && !n.Observer {
 		notes = append(notes, "not in the peers file")
 	}

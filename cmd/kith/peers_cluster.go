@@ -47,6 +47,9 @@ type localAgent struct {
 	peers  string // the path of its peers file, "" if it has none
 
 	confirm func(context.Context, *client.Client, *peers.Peers) error // see editFlags
+	force   bool                                                      // a removal does not wait for work
+	// showRemovals says what a removal waits for, until ctx ends.
+	showRemovals func(ctx context.Context, c *client.Client, nodes []string)
 }
 
 // localAgent looks for the agent. Unless the user names one, it prefers a node that uses the peers
@@ -82,7 +85,7 @@ func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) 
 		}
 		return nil, nil
 	}
-	return &localAgent{client: c, status: status, peers: cmp.Or(address.own.Peers, status.PeersPath)}, nil
+	return &localAgent{client: c, status: status, peers: cmp.Or(address.own.Peers, status.PeersPath), showRemovals: a.showRemovals}, nil
 }
 
 func (a *app) agentAddressFor(path string) (agentAddress, error) {
@@ -272,8 +275,18 @@ func (l *localAgent) remove(ctx context.Context, removed []*peers.Peer) (client.
 		names = append(names, p.Name)
 	}
 
-	ctx, cancel := l.editContext(ctx)
+	if l.force || !l.hasLeader() { // without a leader, no work moves
+		ctx, cancel := l.editContext(ctx)
+		defer cancel()
+		return l.client.ForceRemovePeers(ctx, names[0], names[1:]...)
+	}
+
+	var showing sync.WaitGroup
+	defer showing.Wait()
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	showing.Go(func() { l.showRemovals(ctx, l.client, names) })
+
 	return l.client.RemovePeers(ctx, names[0], names[1:]...)
 }
 

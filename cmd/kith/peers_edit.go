@@ -189,11 +189,14 @@ func (a *app) peersRemoveCommand() *cobra.Command {
 		Short:   "remove a peer from the list of the cluster",
 		Long: `Removes a peer from the peers file, which is replaced atomically, and from the list of
 the whole cluster, if an agent on this machine uses the file. It chooses between the file
-and the cluster as kith peers add does. The node of that peer first gets up to 15 s to
-hand over its shards and locks. Then it takes part no more: stop it afterwards.
+and the cluster as kith peers add does.
 
-A list with faults is refused, unless --force is given. The last peer cannot be removed,
-because an empty list is a fault.`,
+The node of that peer first drains: it hands its work over, and finishes what is running,
+for as long as its own stop would. The command shows what it waits for. Then the node
+takes part no more: stop it afterwards. An interrupt cancels the removal from the cluster.
+
+--force does not wait for running work, and also writes a list with faults. Without it the
+last peer cannot be removed, because an empty list is a fault.`,
 		Example: `  kith peers remove bravo
   kith peers remove bravo --api 10.0.0.1:2033 --token-file token
   kith peers remove bravo --file test/peers.json`,
@@ -208,6 +211,7 @@ because an empty list is a fault.`,
 		},
 	}
 	ef.add(cmd.Flags())
+	cmd.Flags().Lookup("force").Usage = "do not wait for the node's work, and write the list even if it has faults"
 	a.agentFlags(cmd.Flags())
 	return cmd
 }
@@ -246,7 +250,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	}
 	defer agent.close()
 	if agent != nil {
-		agent.confirm = ef.confirm
+		agent.confirm, agent.force = ef.confirm, ef.force
 	}
 
 	if ef.file == "" && a.meansCluster(agent, found) {

@@ -42,9 +42,13 @@ fails.
 
 With --by-pid on all members, the waiting member whose agent has the lowest PID is next.
 With --preempt, it also takes over from an active member with a higher PID, once its agent
-has been ready for that time. The active member stops first, and joins again. Each attempt
-doubles the time, so that a member that keeps failing causes no flapping. Both flags
-need the address of only one agent, the member's own.
+has been ready for that time, until the ranks are in the order of the PIDs. The active
+member stops first, and joins again. Each attempt doubles the time, so that a member that
+keeps failing causes no flapping. Both flags need the address of only one agent, the
+member's own.
+
+While its agent drains (see kith drain), the member stops for a member on another machine,
+and joins again behind it. That, too, needs the address of only one agent.
 
 --start is a shell command. It runs when this member becomes one of the first, and again
 whenever its rank or the leader has changed, one run at a time. --stop runs when the
@@ -119,6 +123,7 @@ ExecStopPost, as in this unit for a floating address:
 			if cmd.Flags().Changed("preempt") && r.preempt < time.Second {
 				return usageError(errors.New("--preempt must be at least 1s"))
 			}
+			r.giveWay = int(r.count)
 			if byPID || r.preempt > 0 {
 				r.byPID = int(r.count)
 			}

@@ -61,6 +61,7 @@ func (c *Collector) Collect() []*dto.MetricFamily {
 	out.state(s.Consensus)
 	out.load(c.node, s.Consensus.Queue)
 	out.backups(s.Backup)
+	out.drains(c.node, s)
 	out.shards(c.node)
 	out.forwarding(c.node)
 

@@ -20,6 +20,7 @@ var suites = []suite{
 	{"shards", "./tests/faults", "TestRandomFaultsWithShards", "faults"},
 	{"requests", "./tests/faults", "TestRandomFaultsWithRequests", "faults"},
 	{"stops", "./tests/faults", "TestRandomStops", "faults"},
+	{"drains", "./tests/faults", "TestRandomDrains", "faults"},
 	{"forward", "./tests/faults", "TestRandomForwarding", "faults"},
 	{"late", "./tests/faults", "TestRandomLateNodes", "faults"},
 	{"containment", "./tests/faults", "TestContainment", "faults"},

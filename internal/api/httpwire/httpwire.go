@@ -21,6 +21,12 @@ const (
 	// PreferHeader with the value PreferSizes asks for a listing with the sizes of the values in
 	// place of the values. A server may ignore it (RFC 7240).
 	PreferHeader, PreferSizes = "Prefer", "sizes"
+	// PreferWork asks a removal to wait for the work of its nodes beyond the request's timeout.
+	// PreferForce asks it not to wait for that work.
+	PreferWork, PreferForce = "wait-for-work", "force"
+	// GiveWayHeader has the number of leaders of a group, in the requests that join the group and that
+	// follow the member. It asks the agent to revoke the member when that must give way in a drain.
+	GiveWayHeader = "X-Give-Way"
 )
 
 // Headers of replies.

@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/base/outcome"
+	"github.com/kith-go/kith/internal/raft/draining"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -46,8 +47,12 @@ type Holders struct {
 	watches *queue.Watches
 }
 
-// Holders returns a new set of holders.
-func (s State) Holders() Holders { return Holders{s.replica, queue.NewWatches(s.replica)} }
+// Holders returns a new set of holders, whose members follow the drain of this node.
+func (s State) Holders(node *draining.Node) Holders {
+	watches := queue.NewWatches(s.replica)
+	watches.FollowDrain(node)
+	return Holders{s.replica, watches}
+}
 
 // Holder takes slots in the session of one owner.
 type Holder struct{ slots *remote.Client }

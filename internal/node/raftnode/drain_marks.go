@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/late"
 	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/raft/draining"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 )
@@ -19,10 +20,12 @@ const (
 	markRound = 15 * time.Second
 )
 
-// drainMark is one version of the key that marks a node as drained.
+// drainMark is one version of the key with which an operator has drained a node, or its shards.
 type drainMark struct {
+	key      string
 	node     string
 	revision kv.Revision
+	ofPeer   bool // the node is known to have been a peer
 }
 
 // ExpireDrainMarks deletes the marks of nodes that have been gone for markLife. Every node measures
@@ -36,9 +39,13 @@ func (n *Node) ExpireDrainMarks(ctx context.Context) {
 			continue
 		}
 
+		if status.State == "leader" {
+			n.endMaintenance(ctx)
+		}
+
 		before := gone
 		gone = make(map[drainMark]time.Duration)
-		for _, mark := range n.orphanedMarks() {
+		for _, mark := range n.orphanedMarks(state.DrainedPrefix, draining.MaintenancePrefix) {
 			gone[mark] = before[mark] + markRound
 			if gone[mark] > markLife && status.State == "leader" {
 				n.deleteMark(ctx, mark)
@@ -47,12 +54,24 @@ func (n *Node) ExpireDrainMarks(ctx context.Context) {
 	}
 }
 
-// orphanedMarks returns the marks of nodes that are not in the local state.
-func (n *Node) orphanedMarks() (marks []drainMark) {
+// endMaintenance ends the drains of peers that have been removed. Such a peer is not restarting.
+func (n *Node) endMaintenance(ctx context.Context) {
+	for _, mark := range n.orphanedMarks(draining.MaintenancePrefix) {
+		if mark.ofPeer {
+			n.deleteMark(ctx, mark)
+		}
+	}
+}
+
+// orphanedMarks returns the marks with these prefixes whose nodes are not in the local state.
+func (n *Node) orphanedMarks(prefixes ...string) (marks []drainMark) {
 	_ = n.View(func(m *state.Machine) { // without a state there are none
-		for item := range m.Range(state.DrainedPrefix, "") {
-			if node := strings.TrimPrefix(item.Key, state.DrainedPrefix); !m.KnowsNode(node) {
-				marks = append(marks, drainMark{node, kv.Revision(item.Revision)})
+		for _, prefix := range prefixes {
+			for item := range m.Range(prefix, "") {
+				node, ofPeer := strings.TrimPrefix(item.Key, prefix), string(item.Value) == draining.OfPeer
+				if !m.KnowsNode(node) || ofPeer && !m.ListsPeer(node) {
+					marks = append(marks, drainMark{item.Key, node, kv.Revision(item.Revision), ofPeer})
+				}
 			}
 		}
 	})
@@ -64,7 +83,7 @@ func (n *Node) deleteMark(ctx context.Context, mark drainMark) {
 	ctx, cancel := late.From(ctx).WithTimeout(ctx, markRound, late.Commit)
 	defer cancel()
 
-	if _, err := kv.NewStore(n).Delete(ctx, state.DrainedPrefix+mark.node, kv.IfRevision(mark.revision)); err != nil {
+	if _, err := kv.NewStore(n).Delete(ctx, mark.key, kv.IfRevision(mark.revision)); err != nil {
 		n.log.Debug("cannot delete a drain mark", "drained", mark.node, "err", err)
 		return
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/api/registration"
 	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/raft/draining"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -77,6 +78,9 @@ func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) i
 		changed, cancel := replica.SubscribeName(r.Replica, registration.Prefix+name)
 		defer cancel()
 
+		drains, cancel := r.Replica.Subscribe(draining.ReportPrefix)
+		defer cancel()
+
 		var known records
 		var nextView time.Time
 		view, err := r.Get(ctx, name, false)
@@ -86,6 +90,7 @@ func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) i
 				if pause := time.Until(nextView); pause > 0 && !wakeup.Sleep(ctx, pause) {
 					err = context.Cause(ctx)
 				}
+			case <-drains:
 			case stale = <-staleness:
 			case <-ctx.Done():
 				err = context.Cause(ctx)
@@ -114,7 +119,8 @@ func (r Reader) read(name string) (g snapshot, err error) {
 type snapshot struct {
 	name     string
 	revision uint64
-	members  []queue.Info // in the order in which they joined
+	members  []queue.Info    // in the order in which they joined
+	avoided  map[string]bool // the draining nodes that take no work; nil while no node drains
 }
 
 func newSnapshot(m *state.Machine, name string, q state.Queue) snapshot {
@@ -122,7 +128,29 @@ func newSnapshot(m *state.Machine, name string, q state.Queue) snapshot {
 	for _, slot := range q.Slots {
 		g.members = append(g.members, queue.Describe(m, slot))
 	}
+
+	for d := range draining.Reports(m) {
+		if g.avoided == nil {
+			g.avoided = make(map[string]bool)
+		}
+		g.avoided[d.Node] = !d.Shared
+	}
 	return g
+}
+
+// withdrawDraining withdraws the instances on draining nodes into the fallback, if another instance serves.
+func (g snapshot) withdrawDraining(byAddress map[string]service.Instance, fallback map[string]bool) {
+	replaced := false
+	for _, instance := range byAddress {
+		replaced = replaced || instance.Reason == "" && !g.avoided[instance.Node]
+	}
+
+	for address, instance := range byAddress {
+		if replaced && instance.Reason == "" && g.avoided[instance.Node] {
+			instance.Reason, instance.Since = "its node drains", time.Time{}
+			byAddress[address], fallback[address] = instance, true
+		}
+	}
 }
 
 // records caches decoded members, keyed by their encoded data, so that a watch decodes only what has
@@ -175,6 +203,9 @@ func (g snapshot) view(stale bool, known *records) service.View {
 		}
 	}
 
+	if g.avoided != nil {
+		g.withdrawDraining(byAddress, fallback)
+	}
 	for _, instance := range byAddress {
 		if instance.Reason == "" {
 			view.Instances = append(view.Instances, instance)

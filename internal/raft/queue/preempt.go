@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/raft/draining"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -33,8 +33,8 @@ const (
 	withoutPID = 1 << 32
 )
 
-// Preemption lets a waiting member of a group revoke a leader with a higher PID. The zero value
-// never does.
+// Preemption lets a member of a group revoke a leader that is ahead of it and has a higher PID. The
+// zero value never does.
 type Preemption struct {
 	// After is how long the node must have been ready. Each earlier attempt doubles it.
 	After time.Duration
@@ -53,26 +53,28 @@ func (r *Request) OrderByPID(leaders uint64, pid uint32, p Preemption) {
 	}
 }
 
-// preemptor revokes a leader for a waiting slot. The leader keeps its position until it has left
+// preemptor revokes the leaders that a slot outranks. A leader keeps its position until it has left
 // (S13), so a wrong decision costs one change of leader, and never safety.
 type preemptor struct {
 	Preemption
-	slot *Slot
-	key  string // counts the attempts of this PID in this group
+	slot    *Slot
+	key     string // counts the attempts of this PID in this group
+	counted bool   // this slot has recorded an attempt
 }
 
 // standing is what a preemptor sees in the state.
 type standing struct {
 	waits    bool   // the slot is in the queue, and does not lead
-	outranks bool   // a leader has a higher PID
-	victim   uint64 // the token of the leader to revoke; 0 if another slot would replace that leader
+	outranks bool   // a leader ahead of it has a higher PID
+	drains   bool   // its node drains
+	victim   uint64 // the token of the leader to revoke; 0 if it is another slot's turn
 	attempts int
 }
 
 // preempt runs until the slot has led for a while, or its context ends.
 func (s *Slot) preempt(preemption Preemption, pid uint64) {
 	key := fmt.Sprintf("kith/preempted/%.100s/%d", s.name.name, pid) // a long name must fit, too
-	p := &preemptor{preemption, s, key}
+	p := &preemptor{Preemption: preemption, slot: s, key: key}
 
 	attempts := p.look().attempts
 	if attempts > 0 { // a member that keeps restarting must not outlast the memory of its attempts
@@ -89,14 +91,14 @@ func (s *Slot) preempt(preemption Preemption, pid uint64) {
 	}
 }
 
-// awaitLead preempts until the slot leads, or ctx ends.
+// awaitLead preempts until the slot leads behind no higher PID, or ctx ends.
 func (p *preemptor) awaitLead(ctx context.Context) {
 	r := p.slot.manager.replica
 	changed, cancel := replica.SubscribeName(r, p.slot.name.name)
 	defer cancel()
 
 	var readySince time.Time // zero while the node is not known to be ready
-	for now := p.look(); now.waits; now = p.look() {
+	for now := p.look(); now.waits || now.outranks; now = p.look() {
 		if !now.outranks {
 			readySince = time.Time{}
 			if _, err := replica.Wait(ctx, r, changed); err != nil {
@@ -105,7 +107,11 @@ func (p *preemptor) awaitLead(ctx context.Context) {
 			continue
 		}
 
-		readySince = p.step(ctx, readySince)
+		if now.drains {
+			readySince = time.Time{}
+		} else {
+			readySince = p.step(ctx, readySince)
+		}
 		if !wakeup.Sleep(ctx, MinPreemption) {
 			return
 		}
@@ -125,7 +131,12 @@ func (p *preemptor) step(ctx context.Context, readySince time.Time) time.Time {
 	}
 
 	now := p.look()
-	if now.victim != 0 && time.Since(readySince) >= p.delay(now.attempts) && p.record(ctx, now.attempts+1) {
+	if now.victim == 0 || time.Since(readySince) < p.delay(now.attempts) {
+		return readySince
+	}
+
+	if !now.waits && p.counted || p.record(ctx, now.attempts+1) { // moving up among the leaders is one attempt
+		p.counted = true
 		_ = p.slot.manager.Revoke(ctx, p.slot.queue(), now.victim) // after a failure, another attempt follows
 	}
 	return readySince
@@ -158,19 +169,61 @@ func (p *preemptor) look() (now standing) {
 
 		q, _ := m.Queue(p.slot.name.kind, p.slot.name.name)
 		position, found := q.Find(p.slot.token)
-		if now.waits = found && position >= q.Holding(); !now.waits {
+		if !found {
 			return
 		}
 
-		own, leaders := q.Slots[position], q.Slots[:q.Holding()]
-		last := slices.MaxFunc(leaders, func(a, b *state.Slot) int { return cmp.Compare(a.Precedence, b.Precedence) })
-		now.outranks = last.Precedence > own.Precedence
+		members := make([]contender, len(q.Slots))
+		for i, s := range q.Slots {
+			members[i] = contender{pid: s.Precedence % draining.Demotion, revoked: s.Revoked, drains: !draining.IsFitSession(m, s.Session)}
+		}
+		leaders := q.Holding()
 
-		// Only one leader stops at a time, and only for the member that then gets its position.
-		isNext := position == len(leaders) && uint64(len(leaders)) <= own.Limit
-		if now.outranks && isNext && !slices.ContainsFunc(leaders, func(s *state.Slot) bool { return s.Revoked }) {
-			now.victim = last.Token
+		now.waits, now.drains = position >= leaders, members[position].drains
+		now.outranks = outranked(members, leaders, position) >= 0
+		if victim := victimOf(members, leaders, position); victim >= 0 && uint64(leaders) <= q.Slots[position].Limit {
+			now.victim = q.Slots[victim].Token
 		}
 	})
 	return now
+}
+
+// contender is a member of a group with ByPID.
+type contender struct {
+	pid             uint64
+	revoked, drains bool
+}
+
+// outranked returns the position of the leader with the lowest PID among those that are ahead of a
+// member and have a higher PID. It returns -1 if there is none.
+func outranked(members []contender, leaders, position int) int {
+	found := -1
+	for i, leader := range members[:min(position, leaders)] {
+		if leader.pid > members[position].pid && (found < 0 || leader.pid < members[found].pid) {
+			found = i
+		}
+	}
+	return found
+}
+
+// victimOf returns the position of the leader that the member at a position may revoke now, or -1.
+//
+// A member can only move to the end of the leaders, so each leader that is ahead of a lower PID must
+// stop once. If the lowest of them stops first, they return in order, and none stops twice. For the
+// same reason, waiting members act before leaders do. Only one leader stops at a time.
+func victimOf(members []contender, leaders, position int) int {
+	if slices.ContainsFunc(members[:leaders], func(c contender) bool { return c.revoked }) {
+		return -1
+	}
+
+	actor := -1
+	for i := range min(leaders+1, len(members)) { // only the first waiting member would get the position
+		if !members[i].drains && outranked(members, leaders, i) >= 0 && (actor < 0 || i == leaders || members[i].pid < members[actor].pid) {
+			actor = i
+		}
+	}
+	if actor != position {
+		return -1
+	}
+	return outranked(members, leaders, position)
 }

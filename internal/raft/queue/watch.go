@@ -8,6 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/base/straggler"
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/draining"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 )
@@ -18,6 +19,7 @@ import (
 type Watches struct {
 	replica    replica.Replica
 	stragglers *straggler.Tracker // see Manager.ReportTo
+	drain      *draining.Node     // see Manager.FollowDrain; nil without it
 
 	mu     sync.Mutex // guards queues, and the users of each watch
 	queues map[queueName]*watch

@@ -199,6 +199,9 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	confirmed := c.confirmClaim(ctx)
 	f := c.gather(ctx, s)
 	d := decide(f)
+	if f.busy = c.cluster.AnnounceOmitted(ctx, d.dueMembers(f)); len(f.busy) > 0 {
+		d = decide(f)
+	}
 	c.omissions = d.omissions
 
 	// Drain the nodes before removing them. That takes a while, so the next round decides again.
@@ -230,12 +233,21 @@ func (c *counter) round(ctx context.Context) (pause time.Duration, err error) {
 	}
 
 	switch {
+	case len(removed) > 0: // the next round withdraws the announcements
+		return minCountPause, err
 	case slices.ContainsFunc(d.pending.Leaving, func(l state.Leaver) bool { return l.Hold == "" }):
 		return removalPause, err
 	case c.differs || !confirmed || len(d.concerned)+len(d.count.Contested) > 0 || slices.ContainsFunc(s.Voters, f.isSilent):
 		return refetchPause, err
 	}
 	return 0, err
+}
+
+// dueMembers returns the running members that the decision removes because the lists omit them.
+func (d decision) dueMembers(f facts) []*peers.Peer {
+	return slices.DeleteFunc(Removed(f.agreed, d.list), func(p *peers.Peer) bool {
+		return !d.omissions[p.Name].runs || slices.Contains(f.nonmembers, p.Name)
+	})
 }
 
 func (c *counter) write(ctx context.Context, commit func(context.Context) error) error {

@@ -60,7 +60,10 @@ type Cluster interface {
 
 	// Barrier waits until this node has every change that was agreed before the call.
 	Barrier(ctx context.Context) error
-	// Drain moves the work of nodes that are about to be removed.
+	// AnnounceOmitted tells exactly these nodes that their removal is due, and returns the names of
+	// those whose work needs more time. It does not wait for that work.
+	AnnounceOmitted(ctx context.Context, nodes []*peers.Peer) (busy []string)
+	// Drain moves the remaining work of nodes that are about to be removed.
 	Drain(ctx context.Context, nodes []*peers.Peer)
 	// ProposePeers replaces the list if it is still at that revision.
 	ProposePeers(ctx context.Context, list *peers.Peers, revision uint64) error

@@ -43,6 +43,8 @@ type facts struct {
 	// reports has an entry for each running node. A node that was not asked, or has not answered,
 	// has a zero report.
 	reports map[string]Report
+	// busy are the omitted nodes whose work needs more time.
+	busy []string
 	// omissions are the omissions from the previous decision.
 	omissions map[string]omission
 	now       time.Time
@@ -294,7 +296,7 @@ func (r *ruling) scheduleRemovals(omitted []string, changes entries) (due []stri
 		case staying < floor && !mutation.Bug(mutation.IgnoreFloor):
 			leaver.Hold = state.HoldFloor
 		default:
-			if leaver.Due = end.UTC().Truncate(time.Second); !r.now.Before(end) {
+			if leaver.Due = end.UTC().Truncate(time.Second); !r.now.Before(end) && !slices.Contains(r.busy, name) {
 				due = append(due, name)
 			}
 		}
