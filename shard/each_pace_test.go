@@ -2,10 +2,12 @@ package shard_test
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -29,11 +31,14 @@ func TestEachPacesKeyThatWritesItself(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		reported := func() bool {
+			return slices.ContainsFunc(node.Status().Findings, func(f kithtype.Finding) bool { return f.Code == "key-restless" })
+		}
 		time.Sleep(5 * time.Second)
 
 		set(0)
 		time.Sleep(10 * time.Second)
-		if n := calls.Load(); n < 5 || n > 10 || !node.Status().Healthy() {
+		if n := calls.Load(); n < 5 || n > 10 || !reported() || !node.Status().Healthy() {
 			t.Errorf("%d calls in 10 s, and the findings %v", n, node.Status().Findings)
 		}
 
@@ -45,7 +50,7 @@ func TestEachPacesKeyThatWritesItself(t *testing.T) {
 
 		time.Sleep(15 * time.Second)
 		set(-2)
-		if time.Sleep(100 * time.Millisecond); calls.Load() != before+2 {
+		if time.Sleep(100 * time.Millisecond); calls.Load() != before+2 || reported() {
 			t.Errorf("the pauses have not ended; the findings are %v", node.Status().Findings)
 		}
 	})

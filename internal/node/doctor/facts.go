@@ -33,6 +33,8 @@ func (m *Monitor) facts() *health.Node {
 	f.Load, f.LastingDelay = m.load.get(), m.delay.lasting(m.Late.Delay())
 	f.Stragglers, f.Join = m.Stragglers.Overdue(), m.Raft.JoinWarnings()
 	f.UnreachableHolders, f.Vacancies = m.forwarding.unreachable(), m.vacancies.lasting()
+	f.Awaited, f.Stopping = m.Awaited()
+	f.RestlessKeys = m.Shards.RestlessKeys()
 	f.RemovalWitness = m.Raft.RemovalWitness()
 	f.Unmet = m.Conditions.failures()
 	if jobs := m.jobs.Load(); jobs != nil {

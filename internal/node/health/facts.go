@@ -31,6 +31,9 @@ type Node struct {
 	StuckTo      string // the leader, if writes got stuck and large packets have not reached it since
 	JustStarted  bool   // the cluster has only just elected its first leader since this node started
 	MakesBackups bool
+	Stopping     bool     // an orderly stop has begun
+	Awaited      []string // the work that the stop waits for
+	RestlessKeys []shard.RestlessKey
 	Stragglers   []straggler.Work
 	Jobs         []Job
 	Shards       []shard.Status // at least the sets that have a finding
