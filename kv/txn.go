@@ -88,6 +88,12 @@ func (t *Transaction) Else(ops ...Op) *Transaction {
 	return t
 }
 
+// Len returns how many conditions and operations were passed to If, Then and Else. The cluster's limit
+// txn_ops applies to each of these numbers.
+func (t *Transaction) Len() (conditions, then, otherwise int) {
+	return len(t.conditions), len(t.then), len(t.otherwise)
+}
+
 // Clone returns a copy of t. Adding to one of them does not change the other. They share the values
 // of their operations.
 func (t *Transaction) Clone() *Transaction {

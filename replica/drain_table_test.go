@@ -23,6 +23,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/jobs"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/replicatest"
 	"github.com/kith-go/kith/kv"
@@ -84,6 +85,7 @@ var kinds = []kind{
 		return nodes
 	}},
 	{name: "Call", returns: true, add: addCalls},
+	{name: "jobs", returns: true, add: addJobs},
 	{name: "Accept", stays: true, returns: true, add: func(w *workload, r *replica.Replica) {
 		r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
 			for !wakeup.IsClosed(stop) {
@@ -200,6 +202,19 @@ func addSchedule(w *workload, r *replica.Replica) {
 	handleJobs(w, r.Node(), "report", 3*time.Second)
 	_, err := cron.Add(r.Node().Context(), r.Node(), "@every 4s", "report", nil, cron.Name("report"))
 	w.check(err)
+}
+
+// addJobs keeps all slots busy: each job adds its successor.
+func addJobs(w *workload, r *replica.Replica) {
+	q := jobs.New[int](r.Node(), "renders", jobs.Options{})
+	for range 8 {
+		w.once(r, func(ctx context.Context) error { _, err := q.Add(ctx, 0); return err })
+	}
+	r.Work(q.Worker(1, func(ctx context.Context, j *jobs.Job[int]) error {
+		w.job(ctx, r.Node(), 5*time.Second)
+		_, err := q.AddTo(j.Txn, 0)
+		return err
+	}))
 }
 
 // addCalls makes each node call a function, which a node prefers to run itself.

@@ -3,11 +3,11 @@
 //	outbox -name alpha -addr :8080 -receiver http://127.0.0.1:9000/shipments
 //	curl -X PUT -d tea localhost:8080/orders/17
 //
-// One transaction writes the order and its job, so neither exists without the other. The leader
-// delivers each job, and then deletes it.
+// One transaction writes the order and its job, so neither exists without the other. Any replica
+// delivers the job.
 //
-// A crash between those two steps repeats the delivery. So each request has an Idempotency-Key,
-// and the receiver must ignore a key that it has seen. Jobs can arrive in any order.
+// A crash right after the delivery repeats it. So each request has an Idempotency-Key, and the
+// receiver must ignore a key that it has seen. Orders can arrive in any order.
 package main
 
 import (
@@ -22,7 +22,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/jobs"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/replica"
 )
@@ -46,20 +46,21 @@ type shop struct {
 	addr, receiver string
 	client         *http.Client
 
-	store        *kv.Store
-	orders, jobs *kv.View[order]
+	store     *kv.Store
+	orders    *kv.View[order]
+	shipments *jobs.Queue[order]
 }
 
 // run has a copy of s, so that a test can run several replicas.
 func (s shop) run(_ context.Context, r *replica.Replica) error {
 	s.store = r.Node().KV()
 	s.orders = kv.Typed[order](s.store, "orders/", nil)
-	s.jobs = kv.Typed[order](s.store, "outbox/", nil)
+	s.shipments = jobs.New[order](r.Node(), "shipments", jobs.Options{})
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /orders/{id}", s.putOrder)
 	r.Serve(&http.Server{Addr: s.addr, Handler: mux})
-	r.Lead(r.Node().Group("outbox"), 1, s.deliverAll)
+	r.Work(s.shipments.Worker(8, s.deliver))
 	return r.Wait()
 }
 
@@ -74,12 +75,14 @@ func (s shop) putOrder(w http.ResponseWriter, req *http.Request) {
 	ctx, cancel := context.WithTimeout(req.Context(), 10*time.Second)
 	defer cancel()
 	id, o := url.PathEscape(req.PathValue("id")), order{Item: string(item)}
-	result, err := s.store.Commit(ctx, kv.Txn().
-		If(s.orders.IfAbsent(id)).
-		Then(s.orders.OpSet(id, o), s.jobs.OpSet(id, o)))
+	txn := kv.Txn().If(s.orders.IfAbsent(id)).Then(s.orders.OpSet(id, o))
+	var result kv.TxnResult
+	if _, err = s.shipments.AddTo(txn, o, jobs.ID(id)); err == nil {
+		result, err = s.store.Commit(ctx, txn)
+	}
 
 	switch {
-	case errors.Is(err, kv.ErrInvalid): // such as an item that is not text
+	case errors.Is(err, kv.ErrInvalid), errors.Is(err, kv.ErrTooLarge): // such as an item that is not text
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -90,35 +93,13 @@ func (s shop) putOrder(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// deliverAll delivers the waiting jobs, and then each new job. After an error, Replica.Lead lets
-// the next leader begin with the jobs that are left. So a job that keeps failing holds up the
-// others, and "kith status" shows its error.
-func (s shop) deliverAll(ctx context.Context) error {
-	leading := kv.IfHeld(group.MemberOf(ctx))
-	for job, err := range s.jobs.Watch(ctx, 0) {
-		if err != nil {
-			return err
-		}
-		if job.Kind != kv.Written {
-			continue
-		}
-
-		if err := s.deliver(ctx, job.Key, job.Value); err != nil {
-			return fmt.Errorf("order %s: %w", job.Key, err)
-		}
-		if _, err := s.jobs.Delete(ctx, job.Key, leading); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s shop) deliver(ctx context.Context, id string, o order) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.receiver, strings.NewReader(o.Item))
+// deliver is the job of an order. After an error it runs again, and holds up no other order.
+func (s shop) deliver(ctx context.Context, job *jobs.Job[order]) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.receiver, strings.NewReader(job.Args.Item))
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Idempotency-Key", "order-"+id) // the same in every attempt, on every replica
+	req.Header.Set("Idempotency-Key", "order-"+job.ID) // the same in every attempt, on every replica
 
 	reply, err := s.client.Do(req)
 	if err != nil {

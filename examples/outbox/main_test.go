@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/jobs"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/replicatest"
 	"github.com/kith-go/kith/replica"
@@ -54,20 +55,21 @@ func TestDeliveryOutlastsErrorAndCrash(t *testing.T) {
 
 		r.status <- http.StatusBadGateway
 		got := []string{<-r.got, <-r.got}
-		leader, err := c.Node("alpha").Group("outbox").Leader(t.Context())
+		shipments := func() *jobs.Queue[order] { return jobs.New[order](c.Node("alpha"), "shipments", jobs.Options{}) }
+		job, err := shipments().Get(t.Context(), "17")
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.Kill(leader.Node) // the receiver has the request, and has not answered
+		c.Kill(job.Worker) // the receiver has the request, and has not answered
 
 		got = append(got, <-r.got)
 		r.status <- http.StatusOK
-		c.Restart(leader.Node)
+		c.Restart(job.Worker)
 		time.Sleep(time.Minute)
 
-		jobs, err := c.Node("alpha").KV().List(t.Context(), "outbox/")
-		if err != nil || len(jobs.Entries)+len(r.got) > 0 || !slices.Equal(got, slices.Repeat([]string{"order-17 tea"}, 3)) {
-			t.Errorf("deliveries: %q and %d more; jobs: %v, error %v", got, len(r.got), jobs.Entries, err)
+		err = shipments().Wait(t.Context(), "17")
+		if err != nil || len(r.got) > 0 || !slices.Equal(got, slices.Repeat([]string{"order-17 tea"}, 3)) {
+			t.Errorf("deliveries: %q and %d more; error %v", got, len(r.got), err)
 		}
 	})
 }

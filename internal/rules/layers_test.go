@@ -13,7 +13,7 @@ var layers = []struct{ name, folders string }{
 	{"servers", "httpapi metrics forward ratelimit live replica internal/scrape"},
 	{"kith", "."},
 	{"node", "internal/node"},
-	{"features", "shard cron service gateway client internal/api internal/testutil/replicatest"},
+	{"features", "shard cron jobs service gateway client internal/api internal/testutil/replicatest"},
 	{"primitives", "kv lock group transport membership peers"},
 	{"raft", "internal/raft"},
 	{"net", "internal/net"},

@@ -38,6 +38,8 @@ var mayExposeInternals = []string{
 	"metrics.Node.Sys",
 	"metrics.Node.Duties",
 	"cron.Node.Duties",
+	"jobs.Node.Sys",
+	"jobs.Node.Duties",
 
 	// Package kithtest builds virtual nodes with these.
 	"kith.NewSimulation",
