@@ -19,7 +19,7 @@ func (r *Replica) followRemoval() {
 		drain, changed := r.host.Drain.Status()
 		switch {
 		case drain.Leaves() && lingered == nil:
-			lingered = time.After(r.linger())
+			lingered = time.After(r.linger(r.host.Probed.Load()))
 		case !drain.Leaves() && lingered != nil:
 			lingered = nil
 			r.lingered.Store(false)
@@ -46,7 +46,7 @@ func (r *Replica) workBeforeRemoval(d kithtype.Drain) (names []string) {
 		return nil
 	}
 
-	if !r.lingered.Load() && r.linger() > 0 {
+	if !r.lingered.Load() && r.linger(r.host.Probed.Load()) > 0 {
 		names = append(names, "the linger for load balancers")
 	}
 	for _, f := range r.work.acceptors {
