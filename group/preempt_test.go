@@ -40,18 +40,20 @@ func TestPreemptRevokesOneLeaderAtATime(t *testing.T) {
 		echo, charlie, delta := preempting(t, w.nodes[4], 3), preempting(t, w.nodes[2], 3), preempting(t, w.nodes[3], 3)
 		bravo, alpha := preempting(t, w.nodes[1], 3), preempting(t, w.nodes[0], 3)
 
-		if took := untilRevoked(t, echo); took != preemptAfter {
-			t.Errorf("echo is revoked after %v", took)
+		if took := untilRevoked(t, charlie); took != preemptAfter {
+			t.Errorf("charlie is revoked after %v", took)
 		}
-		if untilRevoked(t, delta) != 0 || alpha.Leading(3) {
-			t.Error("the group has moved on before echo has left")
+		if untilRevoked(t, delta) != 0 || echo.Context().Err() != nil || alpha.Leading(3) {
+			t.Error("the group has moved on before charlie has left")
 		}
 
-		leave(t, echo)
-		echo = preempting(t, w.nodes[4], 3)
-		untilRevoked(t, delta)
-		leave(t, delta)
-		if untilRevoked(t, charlie) != 0 || !alpha.Leading(3) || !bravo.Leading(3) || echo.Leading(3) {
+		leave(t, charlie)
+		charlie = preempting(t, w.nodes[2], 3)
+		for _, next := range []*group.Member{delta, echo} {
+			untilRevoked(t, next)
+			leave(t, next)
+		}
+		if untilRevoked(t, charlie) != 0 || alpha.Position() != 0 || bravo.Position() != 1 || !charlie.Leading(3) {
 			t.Errorf("the group is %v", w.memberNames("g"))
 		}
 	})

@@ -241,20 +241,14 @@ func suiteOf(figure string) string {
 func (all results) headline() string {
 	var lines [][]string
 	for _, row := range []struct{ label, suite, figure string }{
-		{"writes per second, 1 caller", "kv", "puts leader c=1"},
 		{"writes per second, 64 callers", "kv", "puts leader c=64"},
-		{"writes per second, 256 callers", "kv", "puts leader c=256"},
-		{"write at the Raft leader, p99, with 2 ms between zones", "zones", "zones: put p99 at the leader"},
-		{"linearizable read at the Raft leader, p99, with 2 ms between zones", "zones", "zones: read p99 at the leader"},
-		{"lock, p99, while bulk writes overload the cluster", "overload", overloadedLock},
-		{"leader killed to first write, default settings", "kv", "leader killed to first write"},
-		{"orderly stop of an idle follower", "change", stopFollower},
+		{"Raft leader killed to first write, default settings", "kv", "leader killed to first write"},
 		{"lock holder killed to next grant, default settings", "lock", "holder killed to next grant"},
 		{"lock holder silent to next grant, both tuned to sessions of 1 s", "lock", holderSilent},
 	} {
 		r := all[row.suite]
 		library := "" // it has no locks, and is not killed
-		if strings.HasPrefix(row.figure, "puts") || row.suite == "zones" {
+		if strings.HasPrefix(row.figure, "puts") {
 			library = r.cell(row.figure, "dragonboat")
 		}
 		lines = append(lines, []string{row.label, r.cell(row.figure, kith), library, r.cell(row.figure, "etcd")})

@@ -2,7 +2,7 @@
 //
 // A fenced block marked "go" is a complete program or a fragment; fragments run with the variables ctx and node,
 // a cluster of one, and must print what their comments "prints:" say. A block marked "sh" runs in a shell beside an agent. One marked "console" has commands on several machines, with their
-// output. Blocks without a mark are not run. The tutorial is one script; see TestTutorial.
+// output. Blocks without a mark are not run. The tutorial and the ticket service of journals.md are scripts; see story.
 // The commands of deploy.md need systemd, so tests/install runs them.
 package docs
 
@@ -14,7 +14,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -178,47 +177,6 @@ func main() {
 	}
 }
 
-// TestReadme runs the program of the README with its peers file, on free ports.
-func TestReadme(t *testing.T) {
-	long.Test(t)
-	dir := t.TempDir()
-	logs := startReadme(t, dir, []string{"STATE_DIRECTORY=" + filepath.Join(dir, "state"), "PEERS_PATH="})
-	leader := awaitLeader(t, logs, "")
-	for name, l := range logs {
-		wait.Until(t, name+" is a member of the cluster", func() bool { return l.contains("member of the cluster") })
-	}
-	logs[leader].Kill()
-	awaitLeader(t, logs, leader)
-}
-
-// TestReadmeStopsInOrder stops the leader of the README's program as systemd and Docker do.
-func TestReadmeStopsInOrder(t *testing.T) {
-	long.Test(t)
-	dir := t.TempDir()
-	logs := startReadme(t, dir, []string{"STATE_DIRECTORY=" + filepath.Join(dir, "state"), "PEERS_PATH="})
-	leader := awaitLeader(t, logs, "")
-
-	if err := logs[leader].Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := logs[leader].Wait(); err != nil {
-		t.Fatalf("after SIGTERM: %v", err)
-	}
-	awaitLeader(t, logs, leader)
-}
-
-// startReadme starts the three replicas of the README in dir.
-func startReadme(t *testing.T, dir string, env []string) map[string]*log {
-	t.Helper()
-	program := build(t, firstBlock(t, "README.md", "go", "package "))
-	writeReadmePeers(t, dir)
-	logs := make(map[string]*log)
-	for _, name := range []string{"alpha", "bravo", "charlie"} {
-		logs[name] = start(t, dir, env, program, name)
-	}
-	return logs
-}
-
 // writeReadmePeers writes the peers file of the README, with free ports.
 func writeReadmePeers(t *testing.T, dir string) {
 	t.Helper()
@@ -229,20 +187,6 @@ func writeReadmePeers(t *testing.T, dir string) {
 	if err := os.WriteFile(filepath.Join(dir, "peers.json"), []byte(list), 0o600); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// awaitLeader waits until a replica other than the former leader says that it leads.
-func awaitLeader(t *testing.T, logs map[string]*log, former string) (leader string) {
-	t.Helper()
-	wait.Until(t, "there is a leader", func() bool {
-		for name, l := range logs {
-			if name != former && l.contains(name+" is the leader") {
-				leader = name
-			}
-		}
-		return leader != ""
-	})
-	return leader
 }
 
 // TestCommands runs all shell commands, those of one document in the same directory.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -17,50 +18,133 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// TestReadmeIsOperable runs the commands of an operator, without flags, beside the three replicas
-// of the README's program. It also runs the README's ZeroMQ client, and checks the order of the group.
-func TestReadmeIsOperable(t *testing.T) {
-	long.Test(t)
-	dir, elsewhere := t.TempDir(), t.TempDir()
-	command := filepath.Join(t.TempDir(), "kith")
-	run(t, root, nil, "go", "build", "-o", command, "./cmd/kith")
+// readme is the three replicas of the README's program, on free ports.
+type readme struct {
+	t        *testing.T
+	dir      string // has the peers file
+	home     string // where the operator runs commands
+	program  string
+	command  string // the command kith
+	env      []string
+	replicas map[string]*log
+}
+
+// startReadme returns when alpha leads, and the others wait.
+func startReadme(t *testing.T) *readme {
+	t.Helper()
+	r := &readme{
+		t:        t,
+		dir:      t.TempDir(),
+		program:  build(t, firstBlock(t, "README.md", "go", "package ")),
+		home:     t.TempDir(),
+		command:  filepath.Join(t.TempDir(), "kith"),
+		replicas: make(map[string]*log),
+	}
+	run(t, root, nil, "go", "build", "-o", r.command, "./cmd/kith")
+	writeReadmePeers(t, r.dir)
 
 	// With nodes in $STATE_DIRECTORY, commands look nowhere else.
-	env := []string{
-		"STATE_DIRECTORY=" + t.TempDir(), "TMPDIR=" + t.TempDir(), "HOME=" + elsewhere,
+	r.env = []string{
+		"STATE_DIRECTORY=" + t.TempDir(), "TMPDIR=" + t.TempDir(), "HOME=" + r.home,
 		"PEERS_PATH=", "KITH_KEY_FILE=", "KITH_API=", "KITH_NODE=", "KITH_TOKEN_FILE=", "KITH_CA_FILE=",
 	}
-	logs := startReadme(t, dir, env)
-	leader := awaitLeader(t, logs, "")
-	for name, l := range logs {
-		wait.Until(t, name+" serves the API", func() bool { return l.contains("serving the HTTP API") })
-	}
 
-	// Commands are repeated until the cluster has settled. Doctor may warn about a slow disk.
-	kith := func(want string, args ...string) (out string) {
-		t.Helper()
-		matches := wait.Within(wait.Patience, func() bool {
-			cmd := exec.CommandContext(t.Context(), command, args...)
-			cmd.Dir, cmd.Env = elsewhere, append(os.Environ(), env...)
-			text, err := cmd.CombinedOutput()
-			out = string(text)
-			return regexp.MustCompile(want).MatchString(out) && (err == nil || args[0] == "doctor" && !strings.Contains("\n"+out, "\nproblem"))
-		})
-		if !matches {
-			t.Fatalf("kith %s fails, or does not print %q:\n%s", strings.Join(args, " "), want, out)
+	for _, name := range []string{"alpha", "bravo", "charlie"} {
+		r.start(name)
+	}
+	r.awaitOrder()
+	return r
+}
+
+func (r *readme) start(name string) {
+	r.replicas[name] = start(r.t, r.dir, r.env, r.program, name)
+}
+
+// await waits until the current process of a replica has logged a text.
+func (r *readme) await(name, text string) {
+	r.t.Helper()
+	wait.Until(r.t, name+" logs "+text, func() bool { return r.replicas[name].contains(text) })
+}
+
+// awaitOrder waits until alpha leads, and the group has the order that the README shows.
+func (r *readme) awaitOrder() {
+	r.t.Helper()
+	r.await("alpha", "alpha is the leader")
+	r.kith(`^alpha\nbravo\ncharlie\n$`, "members", "service")
+}
+
+// kith repeats a command until its output matches a pattern. Doctor may warn about a slow disk.
+func (r *readme) kith(want string, args ...string) (out string) {
+	r.t.Helper()
+	matches := wait.Within(wait.Patience, func() bool {
+		cmd := exec.CommandContext(r.t.Context(), r.command, args...)
+		cmd.Dir, cmd.Env = r.home, append(os.Environ(), r.env...)
+		text, err := cmd.CombinedOutput()
+		out = string(text)
+		return regexp.MustCompile(want).MatchString(out) && (err == nil || args[0] == "doctor" && !strings.Contains("\n"+out, "\nproblem"))
+	})
+	if !matches {
+		r.t.Fatalf("kith %s fails, or does not print %q:\n%s", strings.Join(args, " "), want, out)
+	}
+	return out
+}
+
+// replaceAlpha ends alpha with stop, and waits until bravo has begun to lead. bravo may also have
+// led before alpha did.
+func (r *readme) replaceAlpha(stop func(alpha *log)) {
+	r.t.Helper()
+	terms := func() int { return strings.Count(r.replicas["bravo"].Stderr.String(), "bravo is the leader") }
+	before := terms()
+
+	stop(r.replicas["alpha"])
+	wait.Until(r.t, "bravo takes over", func() bool { return terms() > before })
+}
+
+// TestReadme follows the README: alpha leads, bravo takes over after a kill, and alpha returns.
+func TestReadme(t *testing.T) {
+	long.Test(t)
+	r := startReadme(t)
+
+	r.replaceAlpha(func(alpha *log) { alpha.Kill() })
+	r.await("bravo", "hello from charlie")
+
+	r.start("alpha")
+	r.awaitOrder()
+	r.await("alpha", "hello from bravo")
+}
+
+// TestReadmeStopsInOrder stops the leader of the README's program as systemd and Docker do.
+func TestReadmeStopsInOrder(t *testing.T) {
+	long.Test(t)
+	r := startReadme(t)
+
+	r.replaceAlpha(func(alpha *log) {
+		if err := alpha.Signal(syscall.SIGTERM); err != nil {
+			t.Fatal(err)
 		}
-		return out
+		if err := alpha.Wait(); err != nil {
+			t.Fatalf("after SIGTERM: %v", err)
+		}
+	})
+}
+
+// TestReadmeIsOperable runs the commands of an operator, without flags, beside the three replicas
+// of the README's program. It also runs the README's ZeroMQ client.
+func TestReadmeIsOperable(t *testing.T) {
+	long.Test(t)
+	r := startReadme(t)
+	for name := range r.replicas {
+		r.await(name, "serving the HTTP API")
 	}
 
-	kith("alpha", "status")
-	kith("(?m)^ok +nodes +alpha, bravo and charlie: no problems(?s:.*)all nodes reach each other", "doctor")
-	kith("wrote backup", "backup", "backup")
-	kith("revision", "backup", "--verify", "backup")
-	kith("service +"+leader+" +3 ", "groups")
-	kith("group service: "+leader+" leads", "events")
-	order := strings.Fields(kith("^"+leader+`\n\w+\n\w+\n$`, "members", "service"))
+	r.kith("alpha", "status")
+	r.kith("(?m)^ok +nodes +alpha, bravo and charlie: no problems(?s:.*)all nodes reach each other", "doctor")
+	r.kith("wrote backup", "backup", "backup")
+	r.kith("revision", "backup", "--verify", "backup")
+	r.kith("service +alpha +3 ", "groups")
+	r.kith("group service: alpha leads", "events")
 
-	page, token, _ := strings.Cut(strings.TrimSpace(kith("/ui#token=", "ui", "--node", "bravo")), "#token=")
+	page, token, _ := strings.Cut(strings.TrimSpace(r.kith("/ui#token=", "ui", "--node", "bravo")), "#token=")
 	status := strings.TrimSuffix(page, "/ui") + "/status"
 	if code, body := get(t, page, ""); code != http.StatusOK || !strings.Contains(body, "<html") {
 		t.Errorf("the page: %d %s", code, body)
@@ -72,26 +156,21 @@ func TestReadmeIsOperable(t *testing.T) {
 		t.Errorf("without the token: %d", code)
 	}
 
-	file := filepath.Join(dir, "peers.json")
+	file := filepath.Join(r.dir, "peers.json")
 	list, err := peers.LoadFrom(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	kith("the cluster will have 3 peers", "peers", "replace", "charlie", "--file", file,
+	r.kith("the cluster will have 3 peers", "peers", "replace", "charlie", "--file", file,
 		"--ip", "127.0.0.1", "--port", fmt.Sprint(list.Peers[2].Port), "--description", "edited")
 
 	t.Run("ZeroMQ", func(t *testing.T) {
-		script := substitute(t, firstBlock(t, "README.md", "python", ""), "6001", fmt.Sprint(list.Peers[0].Port))
+		script := substitute(t, firstBlock(t, "README.md", "python", ""), "6003", fmt.Sprint(list.Peers[2].Port))
 		want := substitute(t, script, `(?s).*# prints: `, "")
-		if got := run(t, elsewhere, nil, findPyZMQ(t), "-c", "import signal; signal.alarm(120)\n"+script); got != want {
+		if got := run(t, r.home, nil, findPyZMQ(t), "-c", "import signal; signal.alarm(120)\n"+script); got != want {
 			t.Errorf("the script prints %q, want %q", got, want)
 		}
 	})
-
-	logs[leader].Kill()
-	if next := awaitLeader(t, logs, leader); next != order[1] {
-		t.Errorf("%s takes over, but the order was %s", next, order)
-	}
 }
 
 // findPyZMQ returns a Python interpreter that has pyzmq.

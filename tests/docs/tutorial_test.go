@@ -36,50 +36,66 @@ go() {
 }
 `
 
-// TestTutorial follows docs/tutorial.md in one shell, on free ports. The blocks marked "text" must
-// appear in the output, in order; the names of nodes may differ.
+// TestTutorial follows docs/tutorial.md in one shell, on free ports.
 func TestTutorial(t *testing.T) {
 	long.Test(t)
 	need.Program(t, "curl", "curl")
-
-	script, outputs := tutorialScript(t)
-	out := runScript(t, goFromCheckout+withFreePorts(t, script))
-	t.Log(out)
-
-	names := regexp.MustCompile(`\b(alpha|bravo|charlie|delta)\b`)
-	rest := names.ReplaceAllString(out, "NODE")
-	for _, b := range outputs {
-		var found bool
-		if _, rest, found = strings.Cut(rest, names.ReplaceAllString(b.text, "NODE")); !found {
-			t.Fatalf("%s: the output lacks\n%s", b.name, b.text)
-		}
-	}
+	newStory(t, pageBlocks(t, "docs/tutorial.md")).follow(t, anyNode)
 }
 
-// tutorialScript returns a script that saves the files of the tutorial and runs its commands, and
-// the blocks with their output. The sentence before a file ends with its name.
-func tutorialScript(t *testing.T) (script string, outputs []block) {
+// story is a page that a reader follows in one shell.
+type story struct {
+	script  string   // saves the page's files, and runs its commands
+	outputs []string // the blocks marked "text"
+}
+
+// newStory reads the blocks of a page. The sentence before a file ends with its name.
+func newStory(t *testing.T, blocks []block) (s story) {
 	fileName := regexp.MustCompile("`([\\w.]+)`:\\s*$")
-	for _, b := range pageBlocks(t, "docs/tutorial.md") {
+	for _, b := range blocks {
 		switch name := fileName.FindStringSubmatch(b.before); {
-		case b.language == "sh":
-			script += b.text
+		case b.language == "sh" || b.language == "bash":
+			s.script += b.text
 		case b.language == "text":
-			outputs = append(outputs, b)
+			s.outputs = append(s.outputs, b.text)
 		case name != nil:
-			script += fmt.Sprintf("cat >%s <<'END'\n%sEND\n", name[1], b.text)
+			s.script += saveCommand(name[1], b.text)
 		default:
 			t.Fatalf("%s is not a command, an output or a file", b.name)
 		}
 	}
 
-	if len(outputs) == 0 {
-		t.Fatal("the tutorial shows no output")
+	if len(s.outputs) == 0 {
+		t.Fatal("the page shows no output")
 	}
-	return script, outputs
+	return s
 }
 
-// withFreePorts replaces each port of the tutorial with a reserved one.
+// saveCommand returns a shell command that writes a file.
+func saveCommand(name, text string) string {
+	return fmt.Sprintf("cat >%s <<'END'\n%sEND\n", name, text)
+}
+
+// follow runs the script, which must print the outputs in order. mask removes what may differ.
+func (s story) follow(t *testing.T, mask func(string) string) {
+	out := runScript(t, goFromCheckout+withFreePorts(t, s.script))
+	t.Log(out)
+
+	rest := mask(out)
+	for _, want := range s.outputs {
+		var found bool
+		if _, rest, found = strings.Cut(rest, mask(want)); !found {
+			t.Fatalf("the output lacks\n%s", want)
+		}
+	}
+}
+
+// anyNode masks the names of nodes.
+func anyNode(text string) string {
+	return regexp.MustCompile(`\b(alpha|bravo|charlie|delta)\b`).ReplaceAllString(text, "NODE")
+}
+
+// withFreePorts replaces each port of a story with a reserved one.
 func withFreePorts(t *testing.T, script string) string {
 	free := make(map[string]string)
 	return regexp.MustCompile(`\b(600|808)\d\b`).ReplaceAllStringFunc(script, func(port string) string {

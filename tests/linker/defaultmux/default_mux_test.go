@@ -11,7 +11,9 @@ import (
 	"testing"
 
 	_ "github.com/kith-go/kith"
+	_ "github.com/kith-go/kith/group"
 	_ "github.com/kith-go/kith/replica"
+	_ "github.com/kith-go/kith/transport"
 )
 
 func TestReadmeProgramHasNoPage(t *testing.T) {
@@ -22,7 +24,8 @@ func TestReadmeProgramHasNoPage(t *testing.T) {
 	_, program, _ := strings.Cut(string(readme), "package main")
 	imports, _, _ := strings.Cut(program, ")")
 	found := regexp.MustCompile(`"[^"]*[.][^"]*"|"expvar"|"net/http/pprof"`).FindAllString(imports, -1)
-	if got := strings.Join(found, " "); got != `"github.com/kith-go/kith" "github.com/kith-go/kith/replica"` {
+	got := strings.ReplaceAll(strings.Join(found, " "), "github.com/kith-go/", "")
+	if got != `"kith" "kith/group" "kith/replica" "kith/transport"` {
 		t.Errorf("the README's program imports %s, unlike this test", got)
 	}
 
