@@ -67,6 +67,7 @@ type FunctionEvent struct {
 	ID string `json:"id"`
 	// Peer is the calling node. Header and Body come from its request.
 	Peer   string           `json:"peer,omitempty"`
+	Client string           `json:"client,omitempty"` // the calling ZeroMQ client; see transport.Message
 	Header transport.Header `json:"header,omitempty"`
 	Body   *Value           `json:"body,omitempty"`
 	// Timeout is the time until the call is canceled, 0 if it has no limit.
@@ -218,7 +219,7 @@ func (s *functionServer) start(ctx context.Context, call FunctionEvent) {
 			}
 		}
 
-		m := transport.Message{Peer: call.Peer, Subject: s.name, Header: call.Header}
+		m := transport.Message{Peer: call.Peer, Client: call.Client, Subject: s.name, Header: call.Header}
 		if call.Body != nil {
 			m.Body = *call.Body
 		}

@@ -56,6 +56,7 @@ type ShardEvent struct {
 	// Key is the key of a call, and Peer the calling node. Header and Body come from the request.
 	Key    string           `json:"key,omitempty"`
 	Peer   string           `json:"peer,omitempty"`
+	Client string           `json:"client,omitempty"` // the calling ZeroMQ client; see transport.Message
 	Header transport.Header `json:"header,omitempty"`
 	Body   *Value           `json:"body,omitempty"`
 	// RequestID is set in a call of shard.Do, which only a worker with [ShardOptions].Machines
@@ -448,7 +449,7 @@ func (w *shardWorker) call(s *Shard, e ShardEvent) {
 		return
 	}
 
-	request := transport.Message{Peer: e.Peer, Subject: e.Key, Header: e.Header}
+	request := transport.Message{Peer: e.Peer, Client: e.Client, Subject: e.Key, Header: e.Header}
 	if e.Body != nil {
 		request.Body = *e.Body
 	}

@@ -22,6 +22,9 @@ func (p CurvePair) String() string { return "curve(" + p.Public + ")" }
 // GoString returns the public half, for %#v.
 func (p CurvePair) GoString() string { return "clusterkey.CurvePair(" + p.Public + ")" }
 
+// NewCurvePair returns a random pair, for a client that is added to a running cluster.
+func NewCurvePair() CurvePair { return New().curve("curve-random/v1") }
+
 // CurveServer returns the pair with which every node of the cluster accepts
 // connections. All nodes share it, so that clients need only one public key.
 func (k Key) CurveServer() CurvePair { return k.curve("curve-server/v1") }

@@ -54,5 +54,6 @@ func (m *Messenger) handleBuiltin() {
 	for subject, h := range m.config.Builtin {
 		m.services.bySubject[subject] = newService(m, subject, h, nil, []HandleOption{Concurrency(16), Queue(1 << 10)})
 	}
+	m.services.bySubject[subjectSubscribed] = newService(m, subjectSubscribed, m.awaitSubscribed, nil, nil)
 	m.services.bySubject[subjectHandlers] = newService(m, subjectHandlers, m.listHandlers, nil, []HandleOption{Concurrency(1 << 16)})
 }

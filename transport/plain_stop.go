@@ -34,29 +34,40 @@ func (m *Messenger) finishRouting(ctx context.Context) {
 	behind := m.flush(open, func(c *peerConn) bool { return c.isFromClient() && c.unflushed.isRecent(c) })
 	stalled := slices.DeleteFunc(behind, func(c *peerConn) bool { return c.conn.Backlog() < unread[c] })
 
-	for open.Err() == nil && m.finishSlowCalls(open) {
-	}
+	m.finishSlowCalls(open)
 
 	m.router.close(statusClosing, refuseRequests)
 	m.awaitCalls(ctx, []*service{m.router}, m.drain.lingers.Load())
 	m.flush(ctx, func(c *peerConn) bool { return c.unflushed.take(c) && !slices.Contains(stalled, c) })
 }
 
-// finishSlowCalls waits for the routed calls that are in progress now, and reports whether one of
-// them was slow. The router starts no further call of a slow function, which would prolong the stop.
-func (m *Messenger) finishSlowCalls(ctx context.Context) (found bool) {
-	calls, slowAt := m.routedCalls(), time.Now().Add(quickCall)
-	m.poll(ctx, func() bool {
-		calls = slices.DeleteFunc(calls, func(r *call) bool { return r.answered.Load() })
-		if !found && len(calls) > 0 && time.Now().After(slowAt) {
-			found = true
-			for _, r := range calls {
-				m.drain.slow.Store(r.function(), true)
-			}
+// finishSlowCalls returns when the router has only calls of functions that have proved to be quick, or
+// ctx ends. The router starts no further call of a slow function, which would prolong the stop.
+func (m *Messenger) finishSlowCalls(ctx context.Context) {
+	quick := map[function]bool{}
+	for {
+		calls := slices.DeleteFunc(m.routedCalls(), func(r *call) bool { return quick[r.function()] || r.answered.Load() })
+		if len(calls) == 0 {
+			return
 		}
-		return len(calls) == 0
-	})
-	return found
+
+		slowAt, running := time.Now().Add(quickCall), slices.Clone(calls)
+		finished := m.poll(ctx, func() bool {
+			running = slices.DeleteFunc(running, func(r *call) bool { return r.answered.Load() })
+			if time.Now().After(slowAt) {
+				for _, r := range running {
+					m.drain.slow.LoadOrStore(r.function(), true)
+				}
+			}
+			return len(running) == 0
+		})
+		if !finished {
+			return
+		}
+		for _, r := range calls {
+			quick[r.function()] = !r.isTooSlow()
+		}
+	}
 }
 
 // isTooSlow reports whether a stop no longer routes the requests of a call's function.

@@ -184,6 +184,24 @@ func TestDrainGoesOnRouting(t *testing.T) {
 	})
 }
 
+// TestDrainNoticesLateSlowCall: a slow call that begins during the drain's last wait keeps the router open.
+func TestDrainNoticesLateSlowCall(t *testing.T) {
+	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
+		client, bravo := h.engine.open(Remote{}), Header{"node": "bravo"}
+		client.callPlain(1, "quick", bravo)
+		quick := h.lastRequest(subjectRouted)
+		go h.Drain(t.Context())
+		synctest.Wait()
+
+		client.callPlain(2, "slow", bravo)
+		h.dialed.deliver(kindReply, quick.id, 0, "")
+		time.Sleep(500 * time.Millisecond)
+		client.callPlain(3, "quick", bravo)
+		h.dialed.deliver(kindReply, h.lastRequest(subjectRouted).id, 0, "")
+		client.expectSubjects(t, "ok", "ok")
+	})
+}
+
 // TestStopAnswersUnfinishedRequests: what a drain cannot finish still gets an answer.
 func TestStopAnswersUnfinishedRequests(t *testing.T) {
 	runVirtual(t, Config{}, func(t *testing.T, h *harness) {

@@ -125,6 +125,7 @@ commands in a script mark the script's own entries; and
 
   KITH_FUNCTION      the name of the function
   KITH_CALLER        the node that calls it
+  KITH_CALLER_CLIENT the ZeroMQ client that calls it, in place of a node
 
 "kith shards run" sets KITH_API, KITH_TOKEN_FILE, KITH_TOKEN and KITH_FENCE, and
 

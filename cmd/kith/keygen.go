@@ -2,10 +2,13 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -45,14 +48,15 @@ cluster need the same key.
 
 --rotate changes the key of a running cluster, in three steps, each of which you copy to
 all nodes before the next. The nodes accept a new key, then they use it, and then the
-former one is removed.`,
+former one is removed. ZeroMQ clients need new keys before that last step. The command
+says so, and names the clients if it can reach an agent.`,
 		Example: `  kith keygen --output key          beside peers.json; then copy it to the other nodes
   kith keygen --output key --rotate
   kith keygen | ssh bravo 'umask 077; cat > /etc/kith/key'`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if rotate {
-				return a.rotateKey(o)
+				return a.rotateKey(cmd.Context(), o)
 			}
 			key := kith.NewKey()
 			if !o.toFile() {
@@ -73,7 +77,7 @@ former one is removed.`,
 }
 
 // rotateKey takes the next step of a change of the cluster's key.
-func (a *app) rotateKey(o keyOutput) error {
+func (a *app) rotateKey(ctx context.Context, o keyOutput) error {
 	if !o.toFile() {
 		return usageError(errors.New("--rotate changes the file with the key: name it with --output"))
 	}
@@ -85,15 +89,50 @@ func (a *app) rotateKey(o keyOutput) error {
 	if err := safefile.Replace(o.path, []byte(next.Text()+"\n"), 0); err != nil {
 		return fmt.Errorf("writing the key file: %w", err)
 	}
+
+	clients := a.clientsOfKey(ctx, key)
 	result := struct {
-		Path string `json:"path"`
-		Step int    `json:"step"`
-	}{o.path, step}
+		Path    string   `json:"path"`
+		Step    int      `json:"step"`
+		Clients []string `json:"clients,omitempty"` // those that are known to need new keys
+	}{o.path, step, clients}
 	return a.print(result, func() {
 		a.say("step %d of 3: with this file, nodes %s", step,
 			[]string{"accept a new key as well", "use the new key, and accept the former one", "have only the new key"}[step-1])
 		a.say("copy it to all nodes, and restart them one after another%s", either(step < 3, "; then run this command again", ""))
+
+		who := either(len(clients) > 0, "the ZeroMQ clients "+strings.Join(clients, ", "), "any ZeroMQ clients (see `kith clients`)")
+		if step == 1 {
+			a.say("step 3 will lock out %s, unless they get new keys after step 2", who)
+			return
+		}
+		a.say("%s, give %s new keys, or step 3 locks them out:", either(step == 2, "after these restarts", "before you copy it"), who)
+		a.say("  those of `kith clients add` need only KITH_SERVER_KEY='%s'", next.CurveServer().Public)
+		a.say("  those in the nodes' settings need all keys of `kith keygen curve NAME --key-file %s`", o.path)
 	})
+}
+
+// clientsOfKey returns the names of the ZeroMQ clients of the cluster that has this key. It returns
+// none if no agent of that cluster answers soon, because keys are often changed on other machines.
+func (a *app) clientsOfKey(ctx context.Context, key clusterkey.Key) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+
+	c, err := a.client()
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+
+	list, _ := c.MessageClients(ctx) // empty after an error
+	for _, each := range key.All() {
+		if each.CurveServer().Public == list.ServerKey {
+			for _, client := range list.Clients {
+				names = append(names, client.Name)
+			}
+		}
+	}
+	return names
 }
 
 // curveKeys is what a program needs to connect to the message port.
@@ -120,8 +159,8 @@ func (a *app) keygenCurveCommand() *cobra.Command {
 the message port of any node: the cluster's public key, and the program's own public and
 secret key. They are derived from the cluster key and NAME, so they are always the same.
 Nodes accept the programs that $KITH_MESSAGE_CLIENTS or --message-client names. The
-program itself does not need the cluster key. docs/reference/wire.md describes the
-protocol.
+program itself does not need the cluster key. "kith clients add" admits a program without
+these settings, and without a restart.
 
 The output is shell assignments, with the variables that examples/python-client reads.`,
 		Example: `  kith keygen curve reporter --output reporter.env
@@ -136,23 +175,27 @@ The output is shell assignments, with the variables that examples/python-client 
 				return fmt.Errorf("the cluster key: %w; name its file with --key-file", err)
 			}
 			pair := key.CurveClient(args[0])
-			keys := curveKeys{key.CurveServer().Public, pair.Public, pair.Secret}
-			// Z85 has no single quotes.
-			text := fmt.Sprintf("KITH_SERVER_KEY='%s'\nKITH_CLIENT_KEY='%s'\nKITH_CLIENT_SECRET='%s'", keys.Server, keys.Public, keys.Secret)
-			if !o.toFile() {
-				return a.print(keys, func() { a.say("%s", text) })
-			}
-
-			if err := writeKey(o, text); err != nil {
-				return err
-			}
-			written := curveKeyFile{Path: o.path, Server: keys.Server, Public: keys.Public}
-			return a.print(written, func() { a.say("wrote the keys of %s to %s", args[0], o.path) })
+			return a.printCurveKeys(o, args[0], curveKeys{key.CurveServer().Public, pair.Public, pair.Secret})
 		},
 	}
 	cmd.Flags().StringVar(&keyFile, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")
 	o.add(cmd.Flags())
 	return cmd
+}
+
+// printCurveKeys prints the keys of the client called name, or writes them to a file.
+func (a *app) printCurveKeys(o keyOutput, name string, keys curveKeys) error {
+	// Z85 has no single quotes.
+	text := fmt.Sprintf("KITH_SERVER_KEY='%s'\nKITH_CLIENT_KEY='%s'\nKITH_CLIENT_SECRET='%s'", keys.Server, keys.Public, keys.Secret)
+	if !o.toFile() {
+		return a.print(keys, func() { a.say("%s", text) })
+	}
+
+	if err := writeKey(o, text); err != nil {
+		return err
+	}
+	written := curveKeyFile{Path: o.path, Server: keys.Server, Public: keys.Public}
+	return a.print(written, func() { a.say("wrote the keys of %s to %s", name, o.path) })
 }
 
 // loadClusterKey reads the key in file, or with "" the key that a node would use.
@@ -168,12 +211,23 @@ func (a *app) loadClusterKey(file string) (clusterkey.Key, error) {
 	return secret.Load(local.Key.Path)
 }
 
-// writeKey stores text in a file that only its owner can read.
-func writeKey(o keyOutput, text string) error {
+// checkFree returns an error if the key would replace a file without --force.
+func (o *keyOutput) checkFree() error {
+	if !o.toFile() {
+		return nil
+	}
 	if _, err := os.Lstat(o.path); err == nil && !o.force {
-		return fmt.Errorf("%s exists; a node with another key belongs to another cluster, so it is replaced only with --force", o.path)
+		return fmt.Errorf("%s exists; the key in it may be in use, so it is replaced only with --force", o.path)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("writing the key file: %w", err)
+	}
+	return nil
+}
+
+// writeKey stores text in a file that only its owner can read.
+func writeKey(o keyOutput, text string) error {
+	if err := o.checkFree(); err != nil {
+		return err
 	}
 	if err := safefile.Replace(o.path, []byte(text+"\n"), 0o600); err != nil {
 		return fmt.Errorf("writing the key file: %w", err)

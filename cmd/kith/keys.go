@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/base/phrase"
+	"github.com/kith-go/kith/internal/node/clientlist"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -199,6 +201,9 @@ func (a *app) clearCommand() *cobra.Command {
 		Long: `Deletes all keys of the cluster, or those with a prefix, in one step, and prints how
 many. They cannot be restored, so it needs --yes.
 
+The ZeroMQ clients of "kith clients add" are keys below kith/clients/. Deleting those
+removes the clients, and closes their connections.
+
 ` + fenceHelp,
 		Example: `  kith clear --yes
   kith clear --prefix tmp/ --yes`,
@@ -218,14 +223,15 @@ many. They cannot be restored, so it needs --yes.
 			return usageError(errors.New("the prefix is empty: to delete all keys, leave out --prefix"))
 		}
 		if !yes {
-			return usageError(fmt.Errorf("this deletes %s: confirm with --yes",
-				either(prefix == "", "all keys", "all keys that begin with "+prefix)))
+			return usageError(fmt.Errorf("this deletes %s%s: confirm with --yes",
+				either(prefix == "", "all keys", "all keys that begin with "+prefix), either(strings.HasPrefix(clientlist.Prefix, prefix), ", and so all clients of `kith clients add`", "")))
 		}
 
 		writer, err := fence.writer(a, c)
 		if err != nil {
 			return err
 		}
+		clients := clearedClients(ctx, c, prefix)
 		deleted, revision, err := writer.DeletePrefix(ctx, prefix)
 		if err != nil {
 			return err
@@ -234,7 +240,7 @@ many. They cannot be restored, so it needs --yes.
 			Deleted  int         `json:"deleted"`
 			Revision kv.Revision `json:"revision"`
 		}{deleted, revision}
-		return a.print(result, func() { a.say("deleted %s", phrase.Count(deleted, "key")) })
+		return a.print(result, func() { a.say("deleted %s%s", phrase.Count(deleted, "key"), clients) })
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/base/safefile"
+	"github.com/kith-go/kith/internal/node/clientlist"
 	"github.com/kith-go/kith/internal/raft/recovery"
 )
 
@@ -38,7 +39,8 @@ cluster; the others join it with empty state directories.
 
 Keys, events, limits and the list of peers are those of the backup. Sessions have ended,
 with their locks and ephemeral keys. Revisions continue far above all earlier ones, so
-fencing tokens keep growing.
+fencing tokens keep growing. The clients of "kith clients add" are those of the backup
+too: remove again those that you have removed since, and add the newer ones.
 
 FILE may be a pipe, or "-" for standard input; no copy of it is written to a disk. The
 directory must be empty, unless --replace is given: then the node's former state stays in
@@ -211,6 +213,11 @@ func (n *newCluster) start(d *recovery.Directory) error {
 	if err != nil {
 		return err
 	}
+
+	var clients []string
+	for item := range d.State.Range(clientlist.Prefix, "") {
+		clients = append(clients, strings.TrimPrefix(item.Key, clientlist.Prefix))
+	}
 	result := struct {
 		Cluster  string `json:"cluster"`
 		Revision uint64 `json:"revision"`
@@ -222,6 +229,9 @@ func (n *newCluster) start(d *recovery.Directory) error {
 		n.say("%s is the first member of the new cluster %s, at revision %d", d.Name, result.Cluster, result.Revision)
 		if former != "" {
 			n.say("its former state is now %s", former)
+		}
+		if len(clients) > 0 {
+			n.say("it admits the ZeroMQ clients %s: remove again those that were removed after this state", strings.Join(clients, ", "))
 		}
 		n.say("\nNext:\n  1. On all other nodes, remove the state directory, or run kith reset: it belongs to the former cluster.\n"+
 			"  2. Start %s, and check that it logs the state directory %s.\n"+

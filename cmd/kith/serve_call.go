@@ -22,6 +22,7 @@ func (f *functionCommand) call(ctx context.Context, m transport.Message) (transp
 	cmd := exec.Command(f.argv[0], f.argv[1:]...)
 	cmd.Env = slices.Concat(os.Environ(), f.env, []string{
 		"KITH_CALLER=" + m.Peer,
+		"KITH_CALLER_CLIENT=" + m.Client,
 		"KITH_FIRE_TIME=" + m.Header[cron.FireTime],
 	})
 	return answerWithCommand(ctx, cmd, m.Body, f.stderr, f.runner.Run)

@@ -7,6 +7,7 @@
 //   - discovery: joining, DNS, addresses that change, membership
 //   - consensus: elections, voters, snapshots, failing disks
 //   - api: keys, locks, sessions, crash detection, messages, clients
+//   - sockets: ZeroMQ clients in deploys, slow ones, and their names
 //   - observers: observers and large fleets
 //   - operations: stops, backups, doctor, the timeline, busy programs
 //

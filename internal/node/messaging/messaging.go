@@ -29,8 +29,9 @@ var ErrNoMessages = outcome.ErrNoMessages
 // Messenger is a node's messenger. On a node that carries no messages it refuses all calls.
 type Messenger struct {
 	*transport.Messenger
-	endpoint string // in ZeroMQ's notation
-	routes   []transport.Route
+	endpoint   string // in ZeroMQ's notation
+	routes     []transport.Route
+	configured []string // the clients in the settings
 }
 
 // Port configures the message port.
@@ -70,8 +71,8 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		return m.disable(cfg, errors.New("Config.Messages.Off is set"))
 	}
 
-	clients, err := allowedClients(port.Clients)
-	if err != nil {
+	var err error
+	if m.configured, err = allowedClients(port.Clients); err != nil {
 		return nil, err
 	}
 
@@ -81,7 +82,7 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 	cfg.Engine = port.Engine(zmtp.Config{
 		Endpoint: m.endpoint,
 		Key:      e.Key,
-		Clients:  clients,
+		Clients:  m.configured,
 		Network:  port.Network,
 		Resolve:  port.Resolve,
 		SameUser: port.SameUser,
@@ -114,6 +115,10 @@ func (m *Messenger) disable(cfg transport.Config, reason error) (*Messenger, err
 	m.Messenger, err = transport.New(cfg)
 	return m, err
 }
+
+// Configured returns the names of the clients that this node's settings admit. The caller must not
+// modify the result.
+func (m *Messenger) Configured() []string { return m.configured }
 
 // Port returns the port where messages arrive, or 0 if this node carries no messages.
 func (m *Messenger) Port() uint16 {

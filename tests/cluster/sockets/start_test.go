@@ -1,0 +1,33 @@
+package sockets_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
+	"github.com/kith-go/kith/transport/zmtp"
+)
+
+// A SUB socket gets what a replica publishes right after its start.
+func TestSubscriberHearsStartingNode(t *testing.T) {
+	kithtest.Virtual(t, 3, options(), func(t *testing.T, c *kithtest.Cluster) {
+		ctx := sim.WithTimeout(t, time.Hour)
+		sub := connect(t, c, "alpha", zmtp.SUB)
+		sim.Must(t, sub.Subscribe(ctx, ""))
+		time.Sleep(time.Second)
+
+		for round := range 3 {
+			c.Leave("bravo")
+			time.Sleep(5 * time.Second)
+			sim.NoError(c.Restart("bravo").Publish(ctx, "started", fmt.Append(nil, round)))
+
+			for _, want := range []string{`[kith.lost {"peer":"bravo","lost":0}]`, fmt.Sprintf("[started %d]", round)} {
+				if got := fmt.Sprintf("%s", sim.NoError(sub.Receive(ctx))); got != want {
+					t.Fatalf("got %s, want %s", got, want)
+				}
+			}
+		}
+	})
+}
