@@ -151,6 +151,20 @@ groups:
         annotations:
           summary: "Scheduled work of {{ $labels.subject }} is not done ({{ $labels.code }})"
           description: "Run kith doctor: it names the cause."
+      - alert: KithJobs
+        expr: max by (job, code, subject) (kith_findings{code=~"jobs-set-aside|jobs-without-workers|jobs-nearly-full"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The queue {{ $labels.subject }} needs attention ({{ $labels.code }})"
+          description: "Run kith doctor for the remedy, and kith jobs with the queue's name for the errors."
+      - alert: KithJobsLate
+        expr: max by (job, queue) (kith_jobs_oldest_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job of the queue {{ $labels.queue }} has waited for more than an hour"
+          description: "Run kith jobs with the queue's name. Add slots, or look for jobs that do not end."
       - alert: KithOverloaded
         expr: max by (job, code) (max_over_time(kith_findings{code=~"cluster-overloaded|node-overloaded"}[1m]))
         for: 5m

@@ -197,3 +197,26 @@ tests:
             exp_annotations:
               summary: "More than a tenth of the HTTP requests for web get no answer from their handler"
               description: "Send such a request: the body of the reply names the cause."
+  - name: a queue with jobs that were set aside, and one that falls behind
+    interval: 1m
+    input_series:
+      - {series: 'kith_findings{job="kith", instance="a", code="jobs-set-aside", subject="mail"}', values: "1x90"}
+      - {series: 'kith_findings{job="kith", instance="b", code="jobs-set-aside", subject="mail"}', values: "1x90"}
+      - {series: 'kith_jobs_oldest_seconds{job="kith", instance="a", queue="mail"}', values: "2x90"}
+      - {series: 'kith_jobs_oldest_seconds{job="kith", instance="a", queue="videos"}', values: "0+60x90"}
+    alert_rule_test:
+      - alertname: KithJobs
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kith, code: jobs-set-aside, subject: mail}
+            exp_annotations:
+              summary: "The queue mail needs attention (jobs-set-aside)"
+              description: "Run kith doctor for the remedy, and kith jobs with the queue's name for the errors."
+      - {alertname: KithJobsLate, eval_time: 59m, exp_alerts: []}
+      - alertname: KithJobsLate
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kith, queue: videos}
+            exp_annotations:
+              summary: "A job of the queue videos has waited for more than an hour"
+              description: "Run kith jobs with the queue's name. Add slots, or look for jobs that do not end."

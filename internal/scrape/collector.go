@@ -63,6 +63,7 @@ func (c *Collector) Collect() []*dto.MetricFamily {
 	out.backups(s.Backup)
 	out.drains(c.node, s)
 	out.shards(c.node)
+	out.jobs(c.node)
 	out.forwarding(c.node)
 
 	stats, rest := c.others.update(c.node, named)
