@@ -332,6 +332,7 @@ func TestUnknownField(t *testing.T) {
 	}}.run(t, func(t *testing.T, c *cluster) {
 		ctx, node, began := t.Context(), c.Node("alpha"), time.Now()
 		unknown, _ := jobs.New[future](node, "q", jobs.Options{}).Add(ctx, future{"a", "red"})
+		time.Sleep(5 * time.Second) // until both workers have seen it
 		var last string
 		for range 4 {
 			last, _ = jobs.New[current](node, "q", jobs.Options{}).Add(ctx, current{"a", "eu"})
