@@ -22,6 +22,7 @@ var suites = []suite{
 	{"stops", "./tests/faults", "TestRandomStops", "faults"},
 	{"drains", "./tests/faults", "TestRandomDrains", "faults"},
 	{"forward", "./tests/faults", "TestRandomForwarding", "faults"},
+	{"jobs", "./tests/faults", "TestRandomJobs", "faults"},
 	{"late", "./tests/faults", "TestRandomLateNodes", "faults"},
 	{"containment", "./tests/faults", "TestContainment", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},
