@@ -9,8 +9,10 @@ const (
 	// namesClients means that only the node's router sends requests to subjectRouted, so the name of
 	// the client in such a request can be trusted.
 	namesClients Abilities = 1 << iota
+	// checksLead means that the node understands flagForLeader.
+	checksLead
 
-	ownAbilities = namesClients
+	ownAbilities = namesClients | checksLead
 )
 
 // has reports whether the set includes all of want.

@@ -103,6 +103,6 @@ func (m *Messenger) CallByKey(ctx context.Context, call KeyCall, send Handler, o
 // Attempt is [Messenger.Request] with [FailFast], for [Messenger.CallByKey]: no middleware sees it,
 // and its failure is not counted. Applications call Request.
 func (m *Messenger) Attempt(ctx context.Context, peer string, request Message) (Message, error) {
-	reply, err := m.roundTrip(ctx, peer, request, true)
+	reply, err := m.roundTrip(ctx, peer, request, sendOptions{failFast: true})
 	return reply, requestError(peer, request.Subject, err)
 }

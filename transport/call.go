@@ -55,48 +55,13 @@ func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions)
 			return result.reply, result.err // an attempt's error is more informative than the search's
 		}
 
-		reply, err := m.request(ctx, peer, request, true)
+		reply, err := m.request(ctx, peer, request, sendOptions{failFast: true})
 		result.add(reply, err)
 		if !o.mayRetry(err) {
 			return result.reply, result.err
 		}
 		s.asked = append(s.asked, peer)
 	}
-}
-
-// callLeader sends a request to the leader of a group. It retries while there is no leader, or while
-// the leader cannot be reached.
-func (m *Messenger) callLeader(ctx context.Context, request Message, o callOptions) (Message, error) {
-	if m.config.Leader == nil {
-		return Message{}, notDone(errors.ErrUnsupported, "this messenger knows no groups")
-	}
-
-	var wait retryDelay
-	var result callResult
-	asked := false
-	for again := true; again; {
-		var reply Message
-		leader, err := m.config.Leader(ctx, o.leaderOf)
-		if err == nil {
-			asked = true
-			reply, err = m.request(ctx, leader, request, true)
-		}
-		result.add(reply, err)
-		if o.failFast || !o.mayRetry(err) {
-			break
-		}
-
-		select {
-		case <-wait.next():
-		case <-ctx.Done():
-			again = false
-		}
-	}
-
-	if !asked {
-		return m.failWithoutNode(ctx, request, result.err)
-	}
-	return result.reply, result.err
 }
 
 // failWithoutNode ends a call that has found no node to ask. It passes through the middleware with
@@ -116,7 +81,7 @@ type callResult struct {
 // add records the result of an attempt. If an earlier attempt may have run, add keeps that result
 // instead of the result of an attempt that certainly did not run.
 func (r *callResult) add(reply Message, err error) {
-	if errors.Is(r.err, outcome.ErrUnknown) && outcome.Of(withOutcome(err, outcome.NotDone)) == outcome.NotDone {
+	if errors.Is(r.err, outcome.ErrUnknown) && isNotDone(err) {
 		return
 	}
 	r.reply, r.err = reply, err

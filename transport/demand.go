@@ -190,7 +190,7 @@ func (c *peerConn) closeIfIdle(uses int64) {
 	// follows them proves that they have arrived.
 	ctx, cancel := context.WithTimeout(c.m.handlers, sweepInterval)
 	defer cancel()
-	if _, sent := c.request(ctx, Message{Subject: SubjectPing}); !sent || ctx.Err() != nil {
+	if _, sent := c.request(ctx, Message{Subject: SubjectPing}, ""); !sent || ctx.Err() != nil {
 		return
 	}
 

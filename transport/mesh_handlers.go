@@ -74,7 +74,7 @@ func (c *peerConn) followHandlers() {
 		var wait retryDelay
 		request := Message{Subject: subjectHandlers, Header: Header{changesHeader: "1"}}
 		for !c.isClosed() {
-			a, _ := c.request(c.m.handlers, request)
+			a, _ := c.request(c.m.handlers, request, "")
 			var list handlerList
 			switch {
 			case a.err == nil && json.Unmarshal(a.body, &list) == nil:

@@ -93,6 +93,11 @@ func Nearest() CallOption { return func(o *callOptions) { o.nearest = true } }
 // LeaderOf makes Call ask the node that leads a group, see package group. While there is no leader,
 // or the leader cannot be reached or does not handle the subject, the call tries again until its
 // context ends. With FailFast it fails at once.
+//
+// The call usually takes one round trip and no majority: it goes to the leader that this node knows,
+// which refuses it unless it still leads. Middleware sees such a refusal as an attempt that is not done.
+// The call asks the cluster first if this node has not heard from Raft's leader for a second, if the
+// member is a client's, or if the member is about to leave.
 func LeaderOf(group string) CallOption { return func(o *callOptions) { o.leaderOf = group } }
 
 // applyOptions allocates only if there are options.

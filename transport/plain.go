@@ -39,13 +39,33 @@ func (c *call) startPlain(s *service) error {
 	if c.deadline.IsZero() {
 		c.deadline = time.Now().Add(plainTimeout)
 	}
-	if len(c.request.Header) > 0 || s == nil || s.handler == nil || !c.conn.m.prefersOwn(s.subject) {
+	if s == nil || s.handler == nil || !c.isForOwnHandler() {
 		c.toRouter()
 		return nil
 	}
+	c.leaderOf = c.request.Header[leaderHeader]
 
 	defer c.conn.expireAt(c.deadline) // deferred, so that the timer can find the request
 	return c.admit(s)
+}
+
+// isForOwnHandler reports whether the router would first ask this node for a plain request. It does not block.
+func (c *call) isForOwnHandler() bool {
+	m, options := c.conn.m, c.request.Header
+	if group := options[leaderHeader]; group != "" && len(options) == 1 {
+		return m.knownLeader(group) == m.self.Name
+	}
+	return len(options) == 0 && m.prefersOwn(c.request.Subject)
+}
+
+// handlersRequest returns the request as its handler sees it. Only the router sees the options of a
+// plain request.
+func (c *call) handlersRequest() Message {
+	request := c.request
+	if c.plain && c.service != c.conn.m.router {
+		request.Header = nil
+	}
+	return request
 }
 
 // toRouter passes a plain request to the router, or refuses it. It does not block.
@@ -105,7 +125,7 @@ func (m *Messenger) route(ctx context.Context, r Message) (reply Message, err er
 	case node != "":
 		reply, err = m.Request(ctx, node, r.Subject, r.Body)
 	case set == "":
-		reply, err = m.Call(ctx, r.Subject, r.Body, LeaderOf(r.Header["leader"]))
+		reply, err = m.Call(ctx, r.Subject, r.Body, LeaderOf(r.Header[leaderHeader]))
 	case m.config.Shard != nil:
 		reply, err = m.config.Shard(ctx, set, r.Subject, r.Body)
 	default:

@@ -22,7 +22,7 @@ import (
 // will not; Done, it ran and returned this error; Unknown, it may have run or may still be running.
 func (m *Messenger) Request(ctx context.Context, peer, subject string, body []byte, opts ...CallOption) (Message, error) {
 	o := applyOptions(opts)
-	reply, err := m.request(ctx, peer, Message{Subject: subject, Header: o.header, Body: body}, o.failFast)
+	reply, err := m.request(ctx, peer, Message{Subject: subject, Header: o.header, Body: body}, sendOptions{failFast: o.failFast})
 	return reply, requestError(peer, subject, err)
 }
 
@@ -40,14 +40,20 @@ func (p *Peer) Request(ctx context.Context, subject string, body []byte, opts ..
 	return p.m.Request(ctx, p.name, subject, body, opts...)
 }
 
+// sendOptions say how one request is sent. Middleware cannot change them.
+type sendOptions struct {
+	failFast bool
+	leaderOf string // if not "", the peer must refuse the request unless it leads this group
+}
+
 // request sends a request through the middleware.
-func (m *Messenger) request(ctx context.Context, peer string, request Message, failFast bool) (Message, error) {
+func (m *Messenger) request(ctx context.Context, peer string, request Message, o sendOptions) (Message, error) {
 	if len(m.config.Callers) == 0 {
-		return m.countFailure(m.roundTrip(ctx, peer, request, failFast))
+		return m.countFailure(m.roundTrip(ctx, peer, request, o))
 	}
 
 	return m.intercept(ctx, peer, request, func(ctx context.Context, peer string, request Message) (Message, error) {
-		reply, err := m.countFailure(m.roundTrip(ctx, peer, request, failFast))
+		reply, err := m.countFailure(m.roundTrip(ctx, peer, request, o))
 		return reply, requestError(peer, request.Subject, err)
 	})
 }
@@ -87,7 +93,7 @@ func (m *Messenger) intercept(ctx context.Context, peer string, request Message,
 	return reply, err
 }
 
-func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message, failFast bool) (reply Message, err error) {
+func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message, o sendOptions) (reply Message, err error) {
 	request.Header = withTrace(ctx, request.Header)
 	if err := m.checkMessage(request); err != nil {
 		return Message{}, err
@@ -99,9 +105,12 @@ func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message,
 	if routed := m.routedCall(ctx); routed != nil {
 		outgoing = asRouted(request, routed.request.Client)
 	}
-	err = m.call(ctx, peer, failFast, func(c *peerConn) (sent bool, err error) {
+	err = m.call(ctx, peer, o.failFast, func(c *peerConn) (sent bool, err error) {
+		if o.leaderOf != "" && !c.remote.Abilities.has(checksLead) { // it has just restarted with another release
+			return false, notDone(ErrUnreachable, "%s cannot check that it leads", peer)
+		}
 		conn = c
-		a, sent = c.request(ctx, outgoing)
+		a, sent = c.request(ctx, outgoing, o.leaderOf)
 		return sent, a.err
 	})
 	if err != nil {
@@ -140,8 +149,8 @@ func (c *peerConn) deliver(id uint64, a answer) {
 	}
 }
 
-// request sends a request and waits for the answer, or for the end of ctx.
-func (c *peerConn) request(ctx context.Context, request Message) (a answer, sent bool) {
+// request sends a request and waits for the answer, or for the end of ctx. See sendOptions for leaderOf.
+func (c *peerConn) request(ctx context.Context, request Message, leaderOf string) (a answer, sent bool) {
 	left, err := timeLeft(ctx)
 	if err != nil {
 		return answer{err: err}, false
@@ -153,6 +162,7 @@ func (c *peerConn) request(ctx context.Context, request Message) (a answer, sent
 		return answer{err: notSent(err)}, false
 	}
 	p := packet{kind: kindRequest, id: id, value: left, subject: request.Subject, header: request.Header, body: request.Body}
+	p.leaderOf = leaderOf
 	if err := c.send(p); err != nil {
 		if _, ok := c.pending.remove(id); !ok {
 			<-ch // the connection has closed meanwhile, and sends an answer on ch

@@ -46,7 +46,7 @@ func (m *Messenger) RequestAll(ctx context.Context, subject string, body []byte,
 		}()
 		for _, name := range names {
 			go func() {
-				reply, err := m.request(ctx, name, Message{Subject: subject, Header: o.header, Body: body}, true)
+				reply, err := m.request(ctx, name, Message{Subject: subject, Header: o.header, Body: body}, sendOptions{failFast: true})
 				reply.Peer = name
 				results <- result{reply, requestError(name, subject, err)}
 			}()

@@ -14,7 +14,7 @@ import (
 //
 //	offset  bytes
 //	     0      1  kind
-//	     1      1  reserved: 0 when sent, ignored when received
+//	     1      1  flags, between nodes; a client sends 0, and its flags are ignored
 //	     2      8  id
 //	    10      4  value: milliseconds left, credit or status, depending on the kind
 //	    14      2  length of the subject
@@ -77,6 +77,10 @@ const (
 	lastPart = 1
 )
 
+// flagForLeader marks a kindRequest that only the leader of a group may run. The value of the first
+// header is the group. A node sends it only to nodes with the ability checksLead.
+const flagForLeader = 1
+
 // status says why a request or stream failed at the peer, and so whether the handler ran.
 type status uint32
 
@@ -115,6 +119,8 @@ type packet struct {
 	subject string // valid according to checkSubject, or a code
 	header  Header
 	body    []byte
+
+	leaderOf string // the group for flagForLeader, or ""
 }
 
 // appendHead appends the packet's head to dst. It fails if the headers are invalid or too large.
@@ -124,6 +130,10 @@ func (p packet) appendHead(dst []byte) ([]byte, error) {
 	dst = binary.BigEndian.AppendUint64(dst, p.id)
 	dst = binary.BigEndian.AppendUint32(dst, p.value)
 	dst = appendText(dst, p.subject)
+	if p.leaderOf != "" {
+		dst[start+1] = flagForLeader
+		dst = appendText(appendText(dst, leaderHeader), p.leaderOf)
+	}
 	if len(p.header) > 0 {
 		for _, name := range slices.Sorted(maps.Keys(p.header)) {
 			value := p.header[name]
@@ -148,6 +158,7 @@ var errMalformed = errors.New("kith: malformed packet")
 // head is the parsed head of a received packet. Its slices refer to the packet.
 type head struct {
 	kind    kind
+	flags   byte
 	id      uint64
 	value   uint32
 	subject []byte
@@ -159,7 +170,7 @@ func parseHead(b []byte) (head, error) {
 	if len(b) < fixedHead || len(b) > MaxHead {
 		return head{}, fmt.Errorf("%w: head of %d bytes", errMalformed, len(b))
 	}
-	h := head{kind: kind(b[0]), id: binary.BigEndian.Uint64(b[2:]), value: binary.BigEndian.Uint32(b[10:])}
+	h := head{kind: kind(b[0]), flags: b[1], id: binary.BigEndian.Uint64(b[2:]), value: binary.BigEndian.Uint32(b[10:])}
 	h.subject, h.headers = cutText(b[fixedHead-2:])
 	if h.headers == nil || len(h.subject) > MaxSubject || !utf8.Valid(h.subject) {
 		return head{}, fmt.Errorf("%w: subject truncated, too long or not UTF-8", errMalformed)
@@ -199,6 +210,18 @@ func (h head) header() Header {
 		out[string(name)] = string(value)
 	}
 	return out
+}
+
+// cutLeaderOf removes the header of flagForLeader, and returns the group. Without the flag it returns "".
+func (h *head) cutLeaderOf() string {
+	if h.kind != kindRequest || h.flags&flagForLeader == 0 {
+		return ""
+	}
+
+	var group []byte
+	_, h.headers = cutText(h.headers)
+	group, h.headers = cutText(h.headers)
+	return string(group)
 }
 
 // AppendPacket appends a packet to a bundle, with which an engine can move many small

@@ -13,8 +13,9 @@
 // own, without persistence.
 //
 // Direct calls are those of Node.Call from one kith node to another one, and requests to a NATS micro service
-// through one server. Both clients are Go programs with one connection.
+// through one server. Both clients are Go programs with one connection. Calls to the leader are the same with
+// transport.LeaderOf. NATS has no leaders, so its requests are unchanged, and prove nothing about who answers.
 //
 // Callers run in closed loops. The systems alternate, and the report contains the median of all rounds. Other
-// systems are paused with SIGSTOP meanwhile. CPU times are measured for direct calls only.
+// systems are paused with SIGSTOP meanwhile. CPU times are measured except for calls through Redis.
 package main

@@ -24,11 +24,13 @@ func main() { harness.Main("call", registry.Main, run) }
 const (
 	throughRedis = "calls through Redis"
 	direct       = "direct calls"
+	toLeader     = "calls to the leader"
 )
 
 var systemsOf = map[string][]harness.System{
 	throughRedis: {{Name: "kith"}, {Name: "kith", Path: withCerbas}, {Name: "celery"}},
 	direct:       {{Name: "kith"}, {Name: "nats"}},
+	toLeader:     {{Name: "kith"}, {Name: "nats"}},
 }
 
 // withCerbas distinguishes calls with Cerbas's own client from those with kith's.
@@ -82,7 +84,7 @@ func run(ctx context.Context, args []string) error {
 		if err := harness.Describe(os.Stdout, dir, software, "see the documentation of bench/call"); err != nil {
 			return err
 		}
-		return errors.Join(b.measure(throughRedis), b.measure(direct), b.report.Print(os.Stdout))
+		return errors.Join(b.measure(throughRedis), b.measure(direct), b.measure(toLeader), b.report.Print(os.Stdout))
 	})
 }
 
@@ -194,8 +196,8 @@ func (b *bench) stop(c *harness.Cluster) {
 }
 
 func (b *bench) sample(m harness.Case) (*harness.Sample, error) {
-	job := loadJob{harness.Loop{Callers: m.Callers, Warmup: b.Warmup, Window: b.Window}}
-	if m.Op == direct {
+	job := loadJob{harness.Loop{Callers: m.Callers, Warmup: b.Warmup, Window: b.Window}, m.Op == toLeader}
+	if m.Op != throughRedis {
 		job.PIDs = m.System.PIDs()
 	}
 	var s harness.Sample

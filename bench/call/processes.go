@@ -35,12 +35,19 @@ var registry = harness.Registry[client]{
 }
 
 // loadJob is a closed loop of calls.
-type loadJob struct{ harness.Loop }
+type loadJob struct {
+	harness.Loop
+	ToLeader bool
+}
 
 // Run returns a *harness.Sample.
 func (l *loadJob) Run(ctx context.Context, c client) (any, error) {
 	if p, ok := c.(*python); ok {
 		return p.load(ctx, l.Loop)
+	}
+	if k, ok := c.(kithClient); ok && l.ToLeader {
+		k.options = toGroupLeader
+		c = k
 	}
 	return l.Loop.Run(ctx, func(int) func(context.Context) error { return c.call })
 }
@@ -58,16 +65,25 @@ func checkReply(reply []byte, err error) error {
 // kithClient is a node that calls the function on any node.
 type kithClient struct {
 	harness.NoProber
-	node *servers.KithNode
+	node    *servers.KithNode
+	options []transport.CallOption
 }
 
+// group is led by the node that has the function.
+const group = "service"
+
+var toGroupLeader = []transport.CallOption{transport.LeaderOf(group)}
+
 func (c kithClient) call(ctx context.Context) error {
-	reply, err := c.node.Call(ctx, "echo", argument)
+	reply, err := c.node.Call(ctx, "echo", argument, c.options...)
 	return checkReply(reply.Body, err)
 }
 
-// Probe calls the function.
-func (c kithClient) Probe(ctx context.Context, _ int) error { return c.call(ctx) }
+// Probe calls the function at the leader.
+func (c kithClient) Probe(ctx context.Context, _ int) error {
+	c.options = toGroupLeader
+	return c.call(ctx)
+}
 
 func loadKith(ctx context.Context, s harness.Spec) (client, func(), error) {
 	node, err := servers.StartKith(ctx, s, slog.New(slog.NewTextHandler(os.Stderr, nil)))
@@ -77,13 +93,18 @@ func loadKith(ctx context.Context, s harness.Spec) (client, func(), error) {
 	return kithClient{node: node}, func() { node.Close() }, nil
 }
 
-// startKith starts a node that has the function.
+// startKith starts a node that has the function, and leads the group.
 func startKith(ctx context.Context, s harness.Spec) (client, func(), error) {
 	c, stop, err := loadKith(ctx, s)
 	if err != nil {
 		return nil, nil, err
 	}
-	return c, stop, c.(kithClient).node.Handle("echo", func(_ context.Context, r transport.Message) (transport.Message, error) {
+
+	node, ended := c.(kithClient).node, make(chan error, 1)
+	go func() {
+		ended <- node.Group(group).Lead(ctx, 1, func(ctx context.Context) error { <-ctx.Done(); return nil })
+	}()
+	return c, func() { stop(); <-ended }, node.Handle("echo", func(_ context.Context, r transport.Message) (transport.Message, error) {
 		return transport.Message{Body: r.Body}, nil
 	})
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/forward"
+	"github.com/kith-go/kith/transport"
 )
 
 func main() {
@@ -31,8 +32,9 @@ func main() {
 	leaders := node.Group("site")
 	front := forward.Leader(node, leaders, forward.MaxWait(time.Minute))
 	go leaders.Lead(context.Background(), 1, func(ctx context.Context) error { return front.Serve(ctx, router(node.Name())) })
+	node.Handle("echo", func(_ context.Context, m transport.Message) (transport.Message, error) { return m, nil })
 
-	server := &http.Server{Addr: os.Args[2], Handler: outer(front), Protocols: new(http.Protocols)}
+	server := &http.Server{Addr: os.Args[2], Handler: withCall(node, outer(front)), Protocols: new(http.Protocols)}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
 	go func() { log.Fatal(server.ListenAndServe()) }()
@@ -40,6 +42,18 @@ func main() {
 	<-ctx.Done()
 	if err := node.Leave(context.Background()); err != nil {
 		log.Fatal(err)
+	}
+}
+
+// withCall answers /call with the node that has answered a call to the leader, and the headers that it saw.
+func withCall(node *kith.Node, next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/call" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		reply, err := node.Call(r.Context(), "echo", nil, transport.LeaderOf("site"))
+		fmt.Fprint(w, reply.Peer, " ", len(reply.Header), " ", err)
 	}
 }
 

@@ -1,0 +1,73 @@
+package transport
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+)
+
+// leaderConfig names a leader for all groups, and counts how often the cluster is asked.
+func leaderConfig(leader string, leads *atomic.Bool, reads *atomic.Int32) Config {
+	return Config{
+		Leader:      func(context.Context, string) (string, error) { reads.Add(1); return "bravo", nil },
+		KnownLeader: func(string) string { return leader },
+		Leads:       func(string) bool { return leads.Load() },
+	}
+}
+
+// TestLeaderCallNeedsAbility: an older release would ignore the flag, and run the request.
+func TestLeaderCallNeedsAbility(t *testing.T) {
+	var reads atomic.Int32
+	runVirtual(t, leaderConfig("bravo", new(atomic.Bool), &reads), func(t *testing.T, h *harness) {
+		call := func() { go h.Call(t.Context(), "work", nil, LeaderOf("db"), FailFast()) }
+		expect := func(when, group string, wantReads int32) head {
+			t.Helper()
+			got := h.lastRequest("work")
+			if named := got.cutLeaderOf(); named != group || got.header() != nil || reads.Swap(0) != wantReads {
+				t.Errorf("%s: got the group %q and %v; want %q after %d reads", when, named, got.header(), group, wantReads)
+			}
+			return got
+		}
+
+		call()
+		expect("without the ability", "", 1)
+
+		h.dialed = h.engine.open(Remote{Name: "bravo", Dialed: true, Abilities: checksLead})
+		call()
+		request := expect("with the ability", "db", 0)
+		h.dialed.deliver(kindError, request.id, uint32(statusNoHandler), "")
+		expect("after a refusal", "", 1)
+	})
+}
+
+// TestLeadIsCheckedAtStart: the lead ends while a request waits for its handler.
+func TestLeadIsCheckedAtStart(t *testing.T) {
+	var leads atomic.Bool
+	var reads, calls atomic.Int32
+	runVirtual(t, leaderConfig("alpha", &leads, &reads), func(t *testing.T, h *harness) {
+		release := make(chan struct{})
+		h.mustHandle("work", func(_ context.Context, r Message) (Message, error) {
+			if calls.Add(1); r.Header != nil {
+				t.Errorf("the handler sees the header %v", r.Header)
+			}
+			<-release
+			return Message{}, nil
+		}, Concurrency(1))
+
+		leads.Store(true)
+		client := h.engine.open(Remote{})
+		client.callPlain(1, "work", Header{leaderHeader: "db"})
+		client.callPlain(2, "work", Header{leaderHeader: "db"})
+		leads.Store(false)
+		close(release)
+		synctest.Wait()
+
+		client.expectSubjects(t, plainOK)
+		h.dialed.deliver(kindReply, h.lastRequest(subjectRouted).id, 0, "")
+		client.expectSubjects(t, plainOK)
+		if calls.Load() != 1 || reads.Load() != 1 {
+			t.Errorf("%d calls of the handler and %d reads, want one of each", calls.Load(), reads.Load())
+		}
+	})
+}
