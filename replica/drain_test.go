@@ -83,7 +83,7 @@ func TestDrainedNodeTakesOverFromTheLastFitOne(t *testing.T) {
 		s.drain("charlie")
 		s.want(10*time.Second, "b b")
 		s.Leave("bravo")
-		s.want(10*time.Second, "a ac")
+		s.want(10*time.Second, "c ac")
 		s.Restart("bravo")
 		s.want(30*time.Second, "b b")
 	})

@@ -174,3 +174,16 @@ fails, or while it is being removed; "kith nodes" shows that.`,
 		}{args[0]}, func() { a.say("%s is no longer drained", args[0]) })
 	})
 }
+
+// printDrains prints the part of kith status about the nodes that drain.
+func (a *app) printDrains(all []kithtype.Drain) {
+	var lines []string
+	for _, d := range all {
+		line := d.Node + ": " + d.Reason
+		if len(d.Work) > 0 {
+			line += "; it has yet to hand over or finish " + phrase.List(d.Work)
+		}
+		lines = append(lines, line)
+	}
+	a.printList("draining", a.firstRows(lines))
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/internal/raft/draining"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
@@ -35,6 +36,7 @@ func (m *Monitor) facts() *health.Node {
 	f.UnreachableHolders, f.Vacancies = m.forwarding.unreachable(), m.vacancies.lasting()
 	f.Awaited, f.Stopping = m.Awaited()
 	f.RestlessKeys = m.Shards.RestlessKeys()
+	f.Drain, _ = m.Duties.Drain.Status()
 	f.RemovalWitness = m.Raft.RemovalWitness()
 	f.Unmet = m.Conditions.failures()
 	if jobs := m.jobs.Load(); jobs != nil {
@@ -62,6 +64,7 @@ func (m *Monitor) facts() *health.Node {
 		f.StateLimit, f.LockLimit = uint64(usage.KeysQuota), uint64(usage.OtherQuota)
 		f.LockBytes = uint64(machine.Size() - usage.Keys)
 		f.EventBytes = f.LockBytes - uint64(usage.Other)
+		f.Status.Drains = draining.All(machine)
 		f.SilentHolders = silentHolders(machine, f.Consensus, members)
 	})
 	return f

@@ -34,6 +34,7 @@ type Node struct {
 	Stopping     bool     // an orderly stop has begun
 	Awaited      []string // the work that the stop waits for
 	RestlessKeys []shard.RestlessKey
+	Drain        kithtype.Drain // this node's own, which Status.Drains lacks until the cluster has it
 	Stragglers   []straggler.Work
 	Jobs         []Job
 	Shards       []shard.Status // at least the sets that have a finding

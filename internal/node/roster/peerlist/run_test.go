@@ -63,3 +63,5 @@ func TestAgreeingListsCauseNoWork(t *testing.T) {
 		}
 	})
 }
+
+func (*idleCluster) AnnounceOmitted(context.Context, []*peers.Peer) []string { return nil }
