@@ -26,6 +26,21 @@ type candidate struct {
 	state    State         // always Up in a full mesh
 }
 
+// notAvoided drops the candidates that are avoided, unless all are.
+func notAvoided(all []candidate, avoid func(node string) bool) []candidate {
+	kept := 0
+	for _, c := range all {
+		if !avoid(c.name) {
+			all[kept] = c
+			kept++
+		}
+	}
+	if kept == 0 {
+		return all
+	}
+	return all[:kept]
+}
+
 func withLowestPriority(all []candidate) []candidate {
 	lowest := all[0].priority
 	for _, c := range all {

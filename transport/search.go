@@ -143,6 +143,9 @@ func (s *search) hasAsked(peer string) bool { return slices.Contains(s.asked, pe
 // priority. If none is connected, it dials one, waits a moment and returns "". So a node that does
 // not answer delays no call for long, as long as there is another candidate.
 func (s *search) connectToBest(ctx context.Context, all []candidate) string {
+	if s.m.config.Avoid != nil {
+		all = notAvoided(all, s.m.config.Avoid)
+	}
 	all = withLowestPriority(all)
 	if s.options.nearest && s.m.config.RTT != nil {
 		all = nearestOf(all, s.m.config.RTT)
