@@ -56,8 +56,8 @@ func TestExplain(t *testing.T) {
 		}
 
 		want := fmt.Sprintf(`group "db": 2 members, in order by PID after the first 1 (revision %d)
-  1. "a" on %s, token %d, for 0s, revoked, data %q… (70 bytes)
-  2. "b" on %s (self), token %d, for 0s
+  1. "a" on %s, token %d, in the queue for 0s, revoked, data %q… (70 bytes)
+  2. "b" on %s (self), token %d, in the queue for 0s
 `, w.cluster.Revision(), e.Members[0].Node, a.Token(), strings.Repeat("x", 64), e.Members[1].Node, b.Token())
 		if e.String() != want {
 			t.Errorf("got\n%v\nwant\n%s", e, want)

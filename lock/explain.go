@@ -20,12 +20,14 @@ type Contender struct {
 	Node, Client string
 	Token        uint64 // fencing token
 	Data         []byte // see [Data]; owned by the caller
-	// Age is the time since the contender joined the queue.
-	Age      time.Duration
-	Revoked  bool   // the holder was asked to release the lock, and has not done so yet
-	Position int    // among holders and waiters; 0 is the first holder
-	Session  uint64 // the ID of the session that the contender belongs to
-	Self     bool   // the contender belongs to the session of the caller's node or client
+	// Age is the time since the contender joined the queue, which includes its wait. Held is the time
+	// since it got the lock. Held is 0 for a waiter, and if this node has not seen the grant, as
+	// after a restart. Both are as of the last change in the cluster.
+	Age, Held time.Duration
+	Revoked   bool   // the holder was asked to release the lock, and has not done so yet
+	Position  int    // among holders and waiters; 0 is the first holder
+	Session   uint64 // the ID of the session that the contender belongs to
+	Self      bool   // the contender belongs to the session of the caller's node or client
 	// TTL is the TTL of the contender's session, which may be stretched beyond the configured TTL.
 	// If the contender falls silent, a takeover waits that long. The wait restarts when the Raft
 	// leader changes.

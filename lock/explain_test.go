@@ -36,9 +36,9 @@ func TestOwnersAndWaiters(t *testing.T) {
 		// The limit is that of the queue, not the reader's.
 		e := must(n[0].Lock("pool").Explain(ctx))
 		want := fmt.Sprintf(`lock "pool": 2 of 2 hold it, 1 wait (revision %d)
-  1. holds: "first" on %[2]s (self), token %[4]d, for 0s, data "job 7"
-  2. holds: "second" on %[3]s, token %[5]d, for 0s
-  3. waits: "third" on %[3]s, token %[6]d, for 0s
+  1. holds: "first" on %[2]s (self), token %[4]d, in the queue for 0s, data "job 7"
+  2. holds: "second" on %[3]s, token %[5]d, in the queue for 0s
+  3. waits: "third" on %[3]s, token %[6]d, in the queue for 0s
 `, e.Revision, owners[0].Node, owners[1].Node, first.Token(), second.Token(), waiters[0].Token)
 		if e.String() != want {
 			t.Errorf("got\n%v\nwant\n%s", e, want)

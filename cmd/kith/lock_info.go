@@ -90,7 +90,7 @@ func (a *app) printQueue(q client.Queue, lock bool) {
 		if len(p.Data) > 0 {
 			data = excerpt(p.Data)
 		}
-		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(p, lock), p.FencingToken(), span(time.Duration(p.Age)), orDash(p.Node), data)
+		t.add(p.Position, p.Name+either(p.Self, " (*)", ""), slotState(q, p, lock), p.FencingToken(), slotTime(q, p), orDash(p.Node), data)
 	}
 	a.printTable(t)
 	if q.Omitted > 0 {
@@ -98,20 +98,33 @@ func (a *app) printQueue(q client.Queue, lock bool) {
 	}
 
 	for _, p := range q.Slots {
-		if ttl := time.Duration(p.TTL); ttl > timeouts.UsualTTL && either(lock, p.Holds, p.Position == 0) {
+		if ttl := time.Duration(p.TTL); ttl > timeouts.UsualTTL && isAhead(q, p) {
 			a.note("if %s is silent, a takeover waits for its TTL of %s", p.Name, span(ttl))
 		}
 	}
 }
 
-func slotState(p client.Slot, lock bool) cell {
+// isAhead reports whether a slot holds its lock, or leads its group. Only a group that is ordered by
+// PID has a limit, and so knows of more than one leader.
+func isAhead(q client.Queue, p client.Slot) bool { return p.Position < max(q.Limit, 1) }
+
+// slotTime returns for how long a slot has had its state. If the agent does not know when a holder got
+// the slot, the text says that it includes the wait.
+func slotTime(q client.Queue, p client.Slot) string {
+	if p.Held > 0 {
+		return span(time.Duration(p.Held))
+	}
+	return span(time.Duration(p.Age)) + either(isAhead(q, p), " in the queue", "")
+}
+
+func slotState(q client.Queue, p client.Slot, lock bool) cell {
 	state := cell{"member", plain}
 	switch {
 	case lock && p.Holds:
 		state = cell{"holds", good}
 	case lock:
 		state = cell{"waits", plain}
-	case p.Position == 0:
+	case isAhead(q, p):
 		state = cell{"leads", good}
 	}
 	if p.Revoked {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -84,7 +83,7 @@ func (a *app) printLocks(locks []client.Queue) {
 		}
 
 		first := q.Slots[0]
-		t.add(q.Name, text, slots-holding, orDash(first.Node), first.Token, span(time.Duration(first.Age)))
+		t.add(q.Name, text, slots-holding, orDash(first.Node), first.Token, slotTime(q, first))
 	}
 	a.printTable(t)
 }
@@ -98,7 +97,7 @@ func (a *app) printGroups(groups []client.Queue) {
 	t := newTable("GROUP", "LEADER", "MEMBERS", "NODE", "TOKEN", "SINCE")
 	for _, q := range groups {
 		leader := q.Slots[0]
-		t.add(q.Name, slotLabel(leader), len(q.Slots)+q.Omitted, orDash(leader.Node), leader.FencingToken(), span(time.Duration(leader.Age)))
+		t.add(q.Name, slotLabel(leader), len(q.Slots)+q.Omitted, orDash(leader.Node), leader.FencingToken(), slotTime(q, leader))
 	}
 	a.printTable(t)
 }

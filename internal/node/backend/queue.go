@@ -171,6 +171,7 @@ func describeQueue(m *state.Machine, found state.Queue, positions []int, by Requ
 		slot, owner := newSlot(m, s)
 		slot.Position, slot.Holds, slot.Self = position, position < holding, by.owns(s.Session, owner)
 		slot.Age += client.Millis(time.Duration(now-min(now, m.Time())) * time.Millisecond)
+		slot.Held = client.Millis(queue.HeldFor(s, now))
 		q.Slots[i] = slot
 	}
 	return q

@@ -14,7 +14,7 @@ type Info struct {
 	Name, Node, Client string
 	Token              uint64
 	Data               []byte
-	Age                time.Duration
+	Age, Held          time.Duration
 	Revoked            bool
 	Position           int
 	Session            uint64
@@ -29,6 +29,7 @@ func Describe(m *state.Machine, s *state.Slot) Info {
 		Name:    Name(s.Member),
 		Token:   s.Token,
 		Age:     time.Duration(m.Time()-min(s.Since, m.Time())) * time.Millisecond,
+		Held:    HeldFor(s, m.Time()),
 		Revoked: s.Revoked,
 		Session: s.Session,
 	}
@@ -40,6 +41,15 @@ func Describe(m *state.Machine, s *state.Slot) Info {
 		i.Data = bytes.Clone(s.Data)
 	}
 	return i
+}
+
+// HeldFor returns for how long a slot has held at the agreed time now, or 0 if it waits or the time of
+// its grant is unknown.
+func HeldFor(s *state.Slot, now uint64) time.Duration {
+	if s.Granted == 0 {
+		return 0
+	}
+	return time.Duration(now-min(s.Granted, now)) * time.Millisecond
 }
 
 // Describe returns what the owner sees of the slot at a position.
@@ -54,6 +64,14 @@ func (m *Manager) DescribeHolder(e *HeldError) Info {
 	i := Info{Name: Name(e.Holder.Member), Token: e.Holder.Token} // if the node has no state
 	m.replica.View(func(machine *state.Machine) { i = m.Describe(machine, e.Holder, 0) })
 	return i
+}
+
+// Time says for how long the slot has held or, if that is unknown, has been in the queue.
+func (i Info) Time() string {
+	if i.Held > 0 {
+		return fmt.Sprintf("held for %v", i.Held)
+	}
+	return fmt.Sprintf("in the queue for %v", i.Age)
 }
 
 // maxShown is the number of bytes of data that String shows.
@@ -72,7 +90,7 @@ func (i Info) String() string {
 		text += " (self)"
 	}
 
-	text += fmt.Sprintf(", token %d, for %v", i.Token, i.Age)
+	text += fmt.Sprintf(", token %d, %s", i.Token, i.Time())
 	if i.TTL > timeouts.UsualTTL {
 		text += fmt.Sprintf(", TTL %v", i.TTL)
 	}

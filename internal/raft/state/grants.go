@@ -13,13 +13,26 @@ func (m *Machine) LastGrant(session uint64) uint64 {
 	return 0
 }
 
+// leading returns how many slots hold, or 1 for a group without a limit that has members.
+func (q Queue) leading() int {
+	if len(q.Slots) > 0 && q.Slots[0].Limit == 0 {
+		return 1
+	}
+	return q.Holding()
+}
+
+// stampGrants sets Granted in the slots that began to hold with the last change of q.
+func (m *Machine) stampGrants(q *queue) {
+	for i := q.granted; i < q.leading(); i++ {
+		granted := *q.Slots[i]
+		granted.Granted = m.time
+		q.Slots[i] = &granted
+	}
+}
+
 // noteGrants records the slots that began to hold with the last change of q.
 func (m *Machine) noteGrants(q *queue) {
-	holding := q.Holding()
-	if holding > 0 && q.Slots[0].Limit == 0 {
-		holding = 1
-	}
-
+	holding := q.leading()
 	for i := q.granted; i < holding; i++ {
 		m.noteGrant(q.Slots[i], q.Revision)
 	}

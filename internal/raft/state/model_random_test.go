@@ -107,7 +107,13 @@ func (p *pair) compare() {
 				p.Fatalf("queue %+v, the model: %+v", q, want)
 			}
 			for i, s := range q.Slots {
-				if fmt.Sprintf("%+v", *s) != fmt.Sprintf("%+v", want.slots[i]) {
+				if s.Granted != 0 && (i >= q.leading() || s.Granted < s.Since) {
+					p.Fatalf("slot %+v at position %d has a grant", *s, i)
+				}
+
+				replicated := *s
+				replicated.Granted = 0 // a restore forgets it
+				if fmt.Sprintf("%+v", replicated) != fmt.Sprintf("%+v", want.slots[i]) {
 					p.Fatalf("slot %+v, the model: %+v", *s, want.slots[i])
 				}
 				if !want.holds(i) {

@@ -518,7 +518,7 @@ func (m *model) enter(e *statepb.Enter) *statepb.Result {
 	for at > 0 && !q.holds(at-1) && q.slots[at-1].Precedence > e.Precedence {
 		at--
 	}
-	slot := Slot{m.revision + 1, e.Session, e.Member, e.Data, m.revision + 1, m.time, e.Precedence, false, e.Limit, 0}
+	slot := Slot{m.revision + 1, e.Session, e.Member, e.Data, m.revision + 1, m.time, e.Precedence, false, e.Limit, 0, 0}
 	entered := &modelQueue{slots: slices.Insert(slices.Clone(q.slots), at, slot)}
 	if e.OnlyIfHeld && !entered.holds(at) {
 		return notHeld()

@@ -23,6 +23,11 @@ type Slot struct {
 	Revoked    bool   // the holder was asked to release the slot
 	Limit      uint64 // the slot holds only while at most this many slots hold; 0: all hold
 	LeadToken  uint64 // the revision at which a waiting member of a group began to lead, else 0
+
+	// Granted is the agreed time at which the slot began to hold, or became the first of a group
+	// without a limit. No command depends on it, and snapshots omit it. So it is 0 for a slot that
+	// waits, and for one that already held in the snapshot that this machine has restored.
+	Granted uint64
 }
 
 // FencingToken returns the token that the slot's holder shows to other stores.
@@ -247,6 +252,7 @@ func (m *Machine) recordQueue(q *queue) {
 	q.withdrawals.since = cmp.Or(q.withdrawals.since, q.Revision, m.revision)
 	q.Revision = m.revision
 	m.countWaiting(q)
+	m.stampGrants(q)
 	m.noteGrants(q)
 }
 
