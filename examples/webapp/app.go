@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"crypto/rand"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -34,6 +35,8 @@ const timeout = 5 * time.Second
 
 // app is the web application on one replica.
 type app struct {
+	run string // lets a page notice that a temporary app has restarted
+
 	node      *kith.Node
 	balancers []netip.Prefix
 	maxNotes  int
@@ -71,6 +74,7 @@ func newApp(node *kith.Node, cfg config) (*app, error) {
 	a := &app{
 		node:       node,
 		balancers:  cfg.balancers,
+		run:        rand.Text(),
 		maxNotes:   cmp.Or(cfg.maxNotes, defaultMaxNotes),
 		temporary:  cfg.temporary,
 		sessions:   scs.New(), // its cookie is HttpOnly and SameSite=Lax, and lasts for a day
@@ -135,6 +139,9 @@ func (a *app) routes() http.Handler {
 }
 
 func (a *app) showPage(w http.ResponseWriter, _ *http.Request) {
+	if a.temporary {
+		w.Header().Set("Webapp-Run", a.run)
+	}
 	index.Execute(w, map[string]any{"MaxNotes": a.maxNotes, "Temporary": a.temporary}) // an error means that the browser has left
 }
 

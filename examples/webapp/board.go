@@ -18,7 +18,7 @@ const (
 func (a *app) setBoard(w http.ResponseWriter, r *http.Request) {
 	text, valid := formText(r, "board")
 	if !valid {
-		http.Error(w, "The text is empty or too long.", http.StatusBadRequest)
+		refuseText(w, text)
 		return
 	}
 	value, err := a.boardCodec.Encode(text)

@@ -55,8 +55,12 @@ var errFull = errors.New("the notebook is full")
 func (a *app) addNote(w http.ResponseWriter, r *http.Request) {
 	text, valid := formText(r, "text")
 	id := r.PostFormValue("id")
-	if !valid || len(id) > maxIDLength || !utf8.ValidString(id) {
-		http.Error(w, "The note is empty or too long.", http.StatusBadRequest)
+	if !valid {
+		refuseText(w, text)
+		return
+	}
+	if len(id) > maxIDLength || !utf8.ValidString(id) {
+		http.Error(w, "The note's ID is invalid.", http.StatusBadRequest)
 		return
 	}
 
@@ -113,6 +117,12 @@ func formText(r *http.Request, field string) (text string, valid bool) {
 	text = strings.ToValidUTF8(strings.TrimSpace(r.PostFormValue(field)), "\uFFFD")
 	text = strings.ReplaceAll(text, "\x00", "\uFFFD")
 	return text, text != "" && utf8.RuneCountInString(text) <= maxNoteLength
+}
+
+// refuseText answers a request whose text has an invalid length.
+func refuseText(w http.ResponseWriter, text string) {
+	message := fmt.Sprintf("The text has %d characters. It must have 1 to %d.", utf8.RuneCountInString(text), maxNoteLength)
+	http.Error(w, message, http.StatusBadRequest)
 }
 
 // readNotes returns a user's notes and the revision of their key, which is 0 for a new user.

@@ -32,6 +32,8 @@ func TestWebappPage(t *testing.T) {
 		"double click":  (*visit).doubleClick,
 		"slow save":     (*visit).slowSave,
 		"lost reply":    (*visit).lostReply,
+		"other port":    (*visit).otherPort,
+		"pasted text":   (*visit).pastedText,
 		"outage":        (*visit).outage,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -117,7 +119,7 @@ func (v *visit) nextUser() {
 
 	wantClean := func(b *tab) {
 		v.t.Helper()
-		const page = `document.body.innerHTML + [...document.querySelectorAll("input")].map((e) => e.value)`
+		const page = `document.body.innerHTML + [...document.querySelectorAll("input, textarea")].map((e) => e.value)`
 		if b.is(fmt.Sprintf(`/secret|%s|%s/.test(%s)`, v.user, testPassword, page)) {
 			v.t.Errorf("something of the former user remains:\n%s", b.text("body"))
 		}
@@ -169,6 +171,44 @@ func (v *visit) endedSession() {
 	v.awaitText("#reason", "Your session has expired, or was ended")
 	v.awaitDraft("")
 	v.screenshots("session-ended")
+}
+
+// otherPort: a tab at another port shares the cookie, and gets no broadcast.
+func (v *visit) otherPort() {
+	front := httptest.NewServer(v)
+	v.t.Cleanup(func() { front.CloseClientConnections(); front.Close() })
+
+	v.click("Sign out")
+	v.await(signedOut)
+	other := newTab(v.t, v.ctx)
+	other.run(chromedp.Navigate(front.URL))
+	other.await(signedOut)
+	other.fill("password", "typed")
+
+	v.submit("Sign in", v.user, testPassword)
+	other.is(`dispatchEvent(new Event("focus"))`)
+	other.awaitText("#user", v.user)
+	other.await(`document.querySelector("[name=password]").value === ""`)
+	other.run(chromedp.Navigate("about:blank"))
+}
+
+// pastedText: line breaks stay, and a long text is refused whole.
+func (v *visit) pastedText() {
+	paste := func(text string) {
+		v.is(fmt.Sprintf(`(document.querySelector("[name=text]").focus(), document.execCommand("insertText", false, %q))`, text))
+	}
+
+	paste("milk\neggs")
+	v.click("Add")
+	v.awaitText("#notes", "milk\neggs")
+	v.awaitDraft("")
+
+	long := strings.Repeat("x", 250)
+	paste(long)
+	v.click("Add")
+	v.awaitText("#error", "The text has 250 characters. It must have 1 to 200.")
+	v.awaitDraft(long)
+	v.screenshots("too-long")
 }
 
 func (v *visit) limit() {

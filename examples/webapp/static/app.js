@@ -5,9 +5,11 @@ const $ = (selector) => document.querySelector(selector);
 const copyOf = (template) => $(template).content.cloneNode(true);
 
 const sessionEnded = "Your session has expired, or was ended in another window. Sign in again.";
+const restarted = "The program has restarted, and has forgotten all accounts. Sign up again.";
 const otherTabs = new BroadcastChannel("session");
 
 let stream;
+let run; // a promise of currentRun, from when the user came
 let user; // undefined until the first answer, and "" for a visitor
 let notes = new Map(); // by number: an event can repeat a note that the state has
 
@@ -24,9 +26,11 @@ function listen() {
     note: (data) => changeNotes(JSON.parse(data), true),
     deleted: (data) => changeNotes(JSON.parse(data), false),
     board: (text) => ($("#board").textContent = text),
-    denied() {
+    async denied() {
       recovered();
-      showVisitor(user ? sessionEnded : "");
+      const wasSignedIn = Boolean(user);
+      showVisitor("");
+      if (wasSignedIn) showReason(await run !== await currentRun() ? restarted : sessionEnded);
     },
   }, {
     onStatus(connected) {
@@ -42,6 +46,7 @@ function setUser(name) {
   if (name === user) return;
   showError();
   user = name;
+  if (user) run = currentRun();
   notes.clear();
 
   $("main").replaceChildren(copyOf("#notebook"));
@@ -54,8 +59,19 @@ function setUser(name) {
 function showVisitor(reason) {
   stream.close();
   setUser("");
-  $("#reason").textContent = isSecureContext ? reason : "Signing in needs HTTPS.";
+  showReason(reason);
   $("#status").textContent = "";
+}
+
+function showReason(reason) {
+  $("#reason").textContent = isSecureContext ? reason : "Signing in needs HTTPS.";
+}
+
+// currentRun identifies this run of the program if it forgets all accounts when it stops, as with -local.
+async function currentRun() {
+  if (!document.documentElement.hasAttribute("data-temporary")) return undefined;
+  const reply = await fetch(".", { method: "HEAD", cache: "no-store" }).catch(() => undefined);
+  return reply?.headers.get("Webapp-Run");
 }
 
 // sessionChanged follows a sign-in or a sign-out in any tab. It does not wait for the stream, which may be down.
@@ -65,6 +81,16 @@ function sessionChanged(signedIn) {
   if (signedIn) listen();
 }
 otherTabs.onmessage = (event) => sessionChanged(event.data);
+
+// Tabs at other ports share the cookie, but not the channel. So a tab also checks when it gets the focus.
+addEventListener("focus", async () => {
+  const before = user;
+  const reply = await fetch("api/notes", { cache: "no-store" }).catch(() => undefined);
+  const now = reply?.ok ? (await reply.json()).user : reply?.status === 401 ? "" : before;
+  if (user !== before || now === before) return;
+  if (now) sessionChanged(true);
+  else listen();
+});
 
 // The notes.
 
@@ -137,6 +163,13 @@ document.addEventListener("submit", async (event) => {
     // A new stream finds out that a user's session has ended, or that a visitor's server is back.
     if (user ? failure.status === 401 : failure.outage) listen();
   }
+});
+
+// Enter sends a draft. Line breaks that are pasted stay.
+document.addEventListener("beforeinput", (event) => {
+  if (event.inputType !== "insertLineBreak" || !event.target.matches(".draft")) return;
+  event.preventDefault();
+  event.target.form.querySelector("button").click();
 });
 
 // The second half of a double click would hit whatever has taken the button's place.
