@@ -22,12 +22,14 @@ function fill(element, attributes, children) {
 	return element;
 }
 
-const listeners = ["onclick", "oninput", "onsubmit"];
+const listeners = ["onclick", "oninput", "onsubmit", "onpointermove", "onpointerdown", "onpointerleave"];
+
+/** redraw asks the page to draw itself again. */
+export const redraw = () => document.dispatchEvent(new Event("redraw"));
 
 /** show makes children the content of an element. What is the same already stays, with its focus and selection. */
 export function show(element, ...children) {
-	const next = fill(element.cloneNode(false), {}, children);
-	update(element, next);
+	updateChildren(element, fill(document.createDocumentFragment(), {}, children));
 }
 
 function update(old, next) {
@@ -56,6 +58,10 @@ function update(old, next) {
 			old[name] = next[name];
 		}
 	}
+	updateChildren(old, next);
+}
+
+function updateChildren(old, next) {
 	const present = [...old.childNodes];
 	const wanted = [...next.childNodes];
 	wanted.forEach((child, i) => (i < present.length ? update(present[i], child) : old.append(child)));
@@ -67,23 +73,32 @@ export function name(text) {
 	return el("bdi", { class: "name" }, text);
 }
 
+/** link returns a link to the detail of a section, such as one lock. */
+export function link(section, text) {
+	return el("a", { href: `#${section}/${encodeURIComponent(text)}` }, name(text));
+}
+
+/** nodeLink returns a link to the page of a node, or a dash without a node. */
+export const nodeLink = (node) => (node ? link("nodes", node) : "–");
+
+const symbols = { ok: "✓", notice: "i", warning: "!", problem: "✕", outage: "✕", old: "?", unknown: "?" };
+
+/** mark returns a state as a symbol and a text: neither needs colours. */
+export function mark(level, ...text) {
+	return el("span", { class: `mark ${level}` }, el("span", { class: "symbol", "aria-hidden": "true" }, symbols[level]), " ", el("span", {}, text));
+}
+
 /** command matches a text in backquotes. Names and errors can contain single backquotes, which enclose nothing. */
 const command = /(?<=^|[\s(])`([^\s`](?:[^`]*[^\s`(])?)`(?![\p{L}\p{N}])/u;
 
-/** prose returns a sentence of the API, whose commands are in backquotes. The names of nodes stand out. */
-export function prose(text, nodes = []) {
-	return text.split(command).map((part, i) => (i % 2 ? el("code", {}, part) : words(part).map((word) => (nodes.includes(word) ? el("strong", {}, name(word)) : word))));
+/** prose returns a sentence of the API, whose commands are in backquotes. */
+export function prose(text) {
+	return text.split(command).map((part, i) => (i % 2 ? el("code", {}, part) : part));
 }
 
-/** words splits a text into names, or paths, and what is between them. */
-const words = (text) => text.split(/([\p{L}\p{N}_/-]+(?:\.[\p{L}\p{N}_/-]+)*)/u);
-
-/** mentions reports whether a sentence contains a name. */
-export const mentions = (text, node) => words(text).includes(node);
-
-/** list returns "a", "a and b" or "a, b and c", with names as elements. */
-export function list(names) {
-	return names.flatMap((each, i) => [i === 0 ? "" : i === names.length - 1 ? " and " : ", ", name(each)]);
+/** list returns "a", "a and b" or "a, b and c", with the element that render returns for each name. */
+export function list(names, render = name) {
+	return names.flatMap((each, i) => [i === 0 ? "" : i === names.length - 1 ? " and " : ", ", render(each)]);
 }
 
 /** count returns a number with its noun. */
@@ -132,20 +147,3 @@ export function size(bytes) {
 	const n = bytes / 1024 ** power;
 	return `${n < 10 ? Math.round(n * 10) / 10 : Math.round(n)} ${names[power]}`;
 }
-
-/**
- * table returns a table. A column is a heading, or a heading with attributes for its cells. Each row is a list of cells; the first one is
- * the heading of the row.
- */
-export function table(caption, columns, rows) {
-	const heads = columns.map((column) => [column].flat());
-	const cell = (tag, i, scope, content) => el(tag, { scope, ...heads[i][1] }, content);
-	return el("div", { class: "scroll" }, el("table", {},
-		el("caption", { class: "hidden" }, caption),
-		el("thead", {}, el("tr", {}, heads.map(([title], i) => cell("th", i, "col", title)))),
-		el("tbody", {}, rows.map((row) => el("tr", {}, row.map((content, i) => (i ? cell("td", i, undefined, content) : cell("th", i, "row", content))))))));
-}
-
-export const numeric = { class: "number" };
-export const wide = { class: "wide" }; // hidden on phones
-export const wideNumeric = { class: "wide number" };

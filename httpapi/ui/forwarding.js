@@ -1,8 +1,7 @@
 // The outcomes of the HTTP requests that package forward has taken on the agent's node.
 import { metrics } from "./api.js";
-import { el, name, numeric, table, wideNumeric } from "./dom.js";
-import { mark } from "./health.js";
-import { more } from "./locks.js";
+import { el, mark, name } from "./dom.js";
+import { amount, empty, more, numeric, ranked, table, wideNumeric } from "./table.js";
 
 const sample = /^kith_forward_requests_total\{(.*)\} (\S+)$/gm;
 const label = /(\w+)="((?:\\.|[^"\\])*)"/g;
@@ -18,23 +17,22 @@ function countsOf(text) {
 	return [...byName];
 }
 
-const number = (n) => (n ? n.toLocaleString("en") : "–");
-const failures = (n) => (n ? mark("warning", number(n)) : "–");
+const failures = (n) => ranked(n, n ? mark("warning", n.toLocaleString("en")) : "–");
 
 export const forwarding = {
 	title: "Forwarding",
 	load: async ({ signal }) => countsOf(await metrics(signal)),
 	view(data, context) {
 		if (!data.length) {
-			return el("p", { class: "empty" }, "This node forwards no HTTP requests.");
+			return empty("This node forwards no HTTP requests.");
 		}
 		return [
 			el("p", { class: "about" }, "HTTP requests for a leader or owner that have arrived at the agent’s node since it started. ",
 				"Not done: no handler has seen the request. Unknown: it may have run. Cut: its reply broke off. A change of the leader or owner can cause a few of each."),
 			table("Requests by outcome", ["Group or set", ["Answered", numeric], ["Not done", numeric], ["Unknown", numeric], ["Cut", numeric], ["Client left", wideNumeric]],
-				data.slice(0, context.shown).map(([duty, counts]) => [
-					name(duty), number(counts.answered), failures(counts["not-done"]), failures(counts.unknown), failures(counts.cut), number(counts["hung-up"]),
-				])),
+				data.map(([duty, counts]) => [
+					name(duty), amount(counts.answered), failures(counts["not-done"]), failures(counts.unknown), failures(counts.cut), amount(counts["hung-up"]),
+				]), context.shown),
 			more(data.length > context.shown, context),
 		];
 	},

@@ -1,21 +1,26 @@
-// Locks and groups, one of them in detail, and the actions that change something.
+// Locks and groups, and one of them in detail.
 import { call, segment } from "./api.js";
-import { count, el, list, name, numeric, span, table, wide, wideNumeric } from "./dom.js";
-import { mark } from "./health.js";
+import { confirm } from "./dialog.js";
+import { count, el, link, list, mark, name, nodeLink, span } from "./dom.js";
+import { amount, empty, nextPage, numeric, ranked, table, wide, wideNumeric } from "./table.js";
 
 const size = ({ slots, omitted = 0 }) => slots.length + omitted;
 const holding = (queue) => Math.min(queue.limit || Infinity, size(queue));
 
-/** more returns a button that shows further rows of a section, if there are any. */
-export function more(hidden, context) {
-	return hidden && el("p", {}, el("button", { type: "button", onclick: () => context.more() }, "Show more"));
+/** leaders returns the members of a group that lead. Only a group that is ordered by PID knows of more than one. */
+export const leaders = (queue) => queue.slots.slice(0, queue.limit || 1);
+
+/** heldFor returns a cell with the time since the grant. If the node does not know that, the cell says that it has the time in the queue. */
+export function heldFor(slot) {
+	return slot.held_ms ? ranked(slot.held_ms, span(slot.held_ms)) : ranked(slot.age_ms, [span(slot.age_ms), el("small", {}, "in the queue")]);
 }
 
-/** empty returns what a list without rows says. */
-export const empty = ({ prefix }, text) => el("p", { class: "empty" }, prefix ? "No name begins with this prefix." : text);
+/** none returns what a list without rows says, which may have a prefix. */
+export const none = ({ prefix }, text) => empty(prefix ? "No name begins with this prefix." : text);
 
 export const locks = {
 	title: "Locks",
+	count: ({ status }) => status.consensus.locks,
 	replicated: true,
 	prefix: true,
 	load: (context) => load("locks", context),
@@ -24,22 +29,23 @@ export const locks = {
 			return lock(data, context);
 		}
 		if (!data.queues.length) {
-			return empty(context, "No lock is held.");
+			return none(context, "No lock is held.");
 		}
 		return [table("Locks", ["Lock", "Holder", ["Node", wide], ["Token", wideNumeric], ["Held for", numeric], ["Waiting", numeric]], data.queues.map((queue) => {
 			const [first] = queue.slots;
 			const others = holding(queue) - 1;
 			return [
-				el("a", { href: `#locks/${encodeURIComponent(queue.name)}` }, name(queue.name)),
+				link("locks", queue.name),
 				[name(first.name), others > 0 && ` and ${count(others, "other")}`, first.revoked && [" ", mark("warning", "asked to release")]],
-				name(first.node), first.token, span(first.age_ms), size(queue) - holding(queue) || "–",
+				nodeLink(first.node), first.token, heldFor(first), amount(size(queue) - holding(queue)),
 			];
-		})), more(data.next, context)];
+		})), nextPage(data.next, context)];
 	},
 };
 
 export const groups = {
 	title: "Groups",
+	count: ({ status }) => status.consensus.groups,
 	replicated: true,
 	prefix: true,
 	load: (context) => load("groups", context),
@@ -48,16 +54,22 @@ export const groups = {
 			return group(data, context);
 		}
 		if (!data.queues.length) {
-			return empty(context, "No group has members.");
+			return none(context, "No group has members.");
 		}
 		return [table("Groups", ["Group", "Leader", "Next in order", ["Members", numeric]], data.queues.map((queue) => [
-			el("a", { href: `#groups/${encodeURIComponent(queue.name)}` }, name(queue.name)),
-			name(queue.slots[0].name),
-			size(queue) === 1 ? "–" : [list(queue.slots.slice(1, 4).map((slot) => slot.name)), size(queue) > 4 && " …"],
+			link("groups", queue.name),
+			list(leaders(queue).map((slot) => slot.name)),
+			nextInOrder(queue),
 			size(queue),
-		])), more(data.next, context)];
+		])), nextPage(data.next, context)];
 	},
 };
+
+function nextInOrder(queue) {
+	const from = leaders(queue).length;
+	const next = queue.slots.slice(from, from + 3).map((slot) => slot.name);
+	return next.length ? [list(next), size(queue) > from + next.length && " …"] : "–";
+}
 
 async function load(path, { arg, prefix, shown, signal }) {
 	return call(arg === undefined ? `${path}?stale=true&limit=${shown}&prefix=${encodeURIComponent(prefix)}` : `${path}/${segment(arg)}?stale=true&explain=true&limit=${shown}`, { signal });
@@ -72,9 +84,10 @@ function lock(queue, context) {
 	const next = queue.slots.find((slot) => !slot.holds);
 	return [
 		holders.map((slot) => el("div", { class: "explanation" },
-			el("p", {}, el("strong", {}, name(slot.name)), " has held this lock for ", el("strong", {}, span(slot.age_ms)), ", with the fencing token ", slot.token,
-				". It belongs to session ", slot.session, slot.client ? [" of the client ", name(slot.client)] : "", slot.node && [slot.client ? ", opened through the node " : " of the node ", name(slot.node)], "."),
-			!context.old && el("p", {}, "If the holder died now, ", next && holders.length === 1 ? [name(next.name), " would get the lock"] : "its place would be free", ` within ${span(slot.ttl_ms)}.`),
+			el("p", {}, el("strong", {}, name(slot.name)), slot.held_ms ? " has held this lock for " : " holds this lock, and has been in the queue for ",
+				el("strong", {}, span(slot.held_ms || slot.age_ms)), ", with the fencing token ", slot.token,
+				". It belongs to session ", slot.session, slot.client ? [" of the client ", name(slot.client)] : "", slot.node && [slot.client ? ", opened through the node " : " of the node ", nodeLink(slot.node)], "."),
+			!context.old && el("p", {}, "If the holder died now, ", next ? [name(next.name), " would get the lock"] : "its slot would be free", ` within ${span(slot.ttl_ms)}.`),
 			slot.revoked && el("p", {}, mark("warning", "It was asked to release the lock, and has not done so yet.")),
 			!context.readOnly && !slot.revoked && el("button", { type: "button", onclick: () => revoke(queue, slot, next, context) }, "Ask the holder to release it …"))),
 		el("h3", {}, waiters ? `${count(waiters, "caller")} ${waiters === 1 ? "waits" : "wait"}` : "No one waits"),
@@ -86,16 +99,17 @@ function group(queue, context) {
 	if (!queue.slots.length) {
 		return el("p", {}, "The group ", name(queue.name), " has no members.");
 	}
+	const names = leaders(queue).map((slot) => slot.name);
 	return [
-		el("p", {}, el("strong", {}, name(queue.slots[0].name)), " leads. If it leaves or dies, the next member in order leads."),
+		el("div", { class: "explanation" }, el("strong", {}, list(names)), names.length > 1 ? " lead. If one" : " leads. If it", " leaves or dies, the next member in order leads."),
 		slots("Members in order", queue, queue.slots, context),
 	];
 }
 
 function slots(caption, queue, rows, context) {
-	return [table(caption, ["Name", "Node", ["Token", wideNumeric], ["Session", wideNumeric], ["For", numeric]],
-		rows.map((slot) => [name(slot.name), name(slot.node), slot.lead_token ?? slot.token, slot.session, span(slot.age_ms)])),
-	more(queue.omitted > 0, context)];
+	return [table(caption, ["Name", "Node", ["Token", wideNumeric], ["Session", wideNumeric], ["In the queue for", numeric]],
+		rows.map((slot) => [name(slot.name), nodeLink(slot.node), slot.lead_token ?? slot.token, slot.session, ranked(slot.age_ms, span(slot.age_ms))])),
+	nextPage(queue.omitted > 0, context)];
 }
 
 function revoke(queue, slot, next, context) {
@@ -110,41 +124,4 @@ function revoke(queue, slot, next, context) {
 		act: () => call(`locks/${segment(queue.name)}?break=true&token=${slot.token}`, { method: "DELETE" }),
 		done: context.refresh,
 	});
-}
-
-/** transfer asks which voter shall lead, and transfers leadership. */
-export function transfer({ leader, members }, refresh) {
-	const others = members.filter((member) => member.voter && member.connected && member.name !== leader);
-	const choice = el("select", { id: "successor" }, others.map((member) => el("option", { value: member.name }, member.name)));
-	confirm({
-		title: "Transfer leadership?",
-		text: [
-			el("p", {}, name(leader), " stops leading the cluster, and the voter that you choose leads it. Writes in progress wait a moment, and none fails. Locks and groups do not change."),
-			el("p", { class: "fields" }, el("label", { for: "successor" }, "New leader"), choice),
-		],
-		label: "Transfer leadership",
-		act: () => call(`leader?name=${encodeURIComponent(choice.value)}`, { method: "POST" }),
-		done: refresh,
-	});
-}
-
-/** confirm shows what an action will do, and does it if the user agrees. */
-function confirm({ title, text, label, act, done }) {
-	const problem = el("p", { role: "alert", class: "mark problem" });
-	const agree = el("button", { type: "button", class: "primary", async onclick() {
-		agree.disabled = true;
-		try {
-			await act();
-			dialog.close();
-			done();
-		} catch (error) {
-			problem.textContent = error.message;
-			agree.disabled = false;
-		}
-	} }, label);
-	const dialog = el("dialog", { "aria-labelledby": "question" }, el("h2", { id: "question" }, title), text, problem,
-		el("p", { class: "buttons" }, el("button", { type: "button", onclick: () => dialog.close() }, "Cancel"), agree));
-	dialog.addEventListener("close", () => dialog.remove());
-	document.body.append(dialog);
-	dialog.showModal();
 }

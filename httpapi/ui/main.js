@@ -1,27 +1,37 @@
 // The status page: what it asks the agent, when, and where it shows the replies.
-import { APIError, address, call, decode, duration, events, takeToken, useToken } from "./api.js";
-import { clock, el, name, show } from "./dom.js";
+import { APIError, call, decode, duration, events, takeToken, useToken } from "./api.js";
+import { clock, el, mark, name, show } from "./dom.js";
 import { forwarding } from "./forwarding.js";
-import { health, isOld, mark, nodeTable, oldNotice, verdict } from "./health.js";
-import { latency, observe, record } from "./latency.js";
-import { groups, locks, transfer } from "./locks.js";
+import { health, isOld, oldNotice, verdict } from "./health.js";
+import { jobs } from "./jobs.js";
+import { latency, observe, observeCheckups, record } from "./latency.js";
+import { groups, locks } from "./locks.js";
+import { nodes as overview } from "./nodes.js";
 import { functions, keys, scheduled, timeline } from "./sections.js";
 import { shards } from "./shards.js";
+import { empty } from "./table.js";
 
-const sections = { timeline, locks, groups, shards, keys, functions, forwarding, scheduled, latency };
+/**
+ * A section has a title, and the functions load(context) and view(data, context). The count on its tab comes from count(state), or from
+ * total(data) if it needs a request. replicated sections show the replicated state, and those with prefix have a field for one.
+ * The page puts a view into a card, unless the section hasCards.
+ */
+const sections = { nodes: overview, locks, groups, shards, jobs, keys, scheduled, functions, forwarding, latency, timeline };
 
 const interval = 5_000; // of the requests that the agent answers alone
 const examineEvery = { ok: 60_000, otherwise: 15_000 }; // all nodes try all ports of each other
 const recallEvery = 30_000; // what the agent's node notices comes at once
+const countEvery = 60_000; // and only if the state has changed
 const firstRows = 50;
 
 /**
  * state is what the page knows. lost is why the agent does not answer, updated when it last did. noticed is when the stream last had an event,
  * and recalled when the page last asked for all of them. confirmed is when a majority last confirmed a read, and unconfirmed whether the
- * latest one has failed.
+ * latest one has failed. totals has the counts of sections, which the page last asked for at the time and the revision in counted.
  */
-const state = { events: [], lost: "", updated: undefined, noticed: 0, recalled: 0 };
-let current; // the section that is shown: {section, arg, shown, data, error}
+const state = { events: [], lost: "", updated: undefined, noticed: 0, recalled: 0, totals: {}, counted: { time: 0 } };
+const pages = new Map(); // the lists of sections, which keep their prefix and rows while a detail is open
+let current; // the page that is shown: {id, section, arg, prefix, shown, data, error}
 let running; // ends everything when the page is hidden
 
 const element = (id) => document.getElementById(id);
@@ -39,7 +49,9 @@ function allow(limit) {
 
 /** refresh asks for everything on the first screen that the agent answers alone. */
 async function refresh(signal) {
-	const [index, status, { nodes }, { peers }] = await Promise.all(["", "status", "nodes", "explain"].map((path) => call(path, { signal, timeout: allow(state.lost ? 3 * interval : interval) })));
+	const ask = (path) => call(path, { signal, timeout: allow(state.lost ? 3 * interval : interval) });
+	const known = !state.lost && state.index; // it changes only with the token, or with a restart
+	const [index, status, { nodes }, { peers }] = await Promise.all([known || ask(""), ask("status"), ask("nodes"), ask("explain")]);
 	Object.assign(state, { index, status, nodes, peers, lost: "", updated: Date.now() });
 	observe(state);
 	const listed = nodes.filter((node) => !node.observer); // observers come and go all the time
@@ -59,6 +71,23 @@ async function refresh(signal) {
 		load();
 	}
 	confirm(signal);
+	countAll(signal);
+}
+
+/** countAll updates the counts of the tabs that are not shown. */
+function countAll(signal) {
+	const { revision } = state.status.consensus;
+	if (revision === state.counted.revision || Date.now() - state.counted.time < countEvery) {
+		return;
+	}
+
+	state.counted = { revision, time: Date.now() };
+	for (const [id, section] of Object.entries(sections).filter(([, each]) => each.total && each !== current.section)) {
+		section.load({ shown: firstRows, signal }).then((data) => {
+			state.totals[id] = section.total(data);
+			draw();
+		}, () => { state.counted.revision = undefined; });
+	}
 }
 
 /** confirm finds out whether the agent's copy of the state is current, which takes three seconds if it is not. */
@@ -102,9 +131,9 @@ async function examine(all = false) {
 	draw();
 	try {
 		const diagnosis = await call(all ? "doctor?all=true" : "doctor", { signal, timeout: allow(15_000) });
-		if (condition === state.condition) {
+		if (condition === state.condition && state.status) {
 			state.diagnosis = { ...diagnosis, time: Date.now() };
-			observe({ ...state, nodes: [] });
+			observeCheckups(state);
 		}
 	} catch { /* the agent does not answer: refresh notices that, too */ }
 	if (state.examining === condition) {
@@ -129,13 +158,18 @@ async function follow(signal) {
 				askToken(error);
 				return;
 			}
-			state.lost = error.name === "TimeoutError" ? "no reply in time" : error.message;
+			state.lost = explain(error);
 			draw();
 		} finally {
 			round.abort();
 		}
 		await pause(2_000, signal);
 	}
+}
+
+/** explain returns why a request has failed. Browsers do not say why they could not connect. */
+function explain(error) {
+	return { TimeoutError: "there was no reply in time", TypeError: "there is no connection" }[error.name] ?? error.message;
 }
 
 async function poll(signal) {
@@ -173,6 +207,9 @@ async function load() {
 	shown.loading = false;
 	if (shown === current && !running.signal.aborted) {
 		Object.assign(shown, result);
+		if (shown.section.total && !result.error) {
+			state.totals[shown.id] = shown.section.total(result.data);
+		}
 		draw();
 	}
 }
@@ -180,11 +217,16 @@ async function load() {
 /** navigate shows the section that the fragment of the address names. */
 function navigate(event) {
 	if (takeToken()) {
+		Object.assign(state, { index: undefined, status: undefined });
 		start();
 	}
 	const [, section, , arg] = location.hash.match(/^#([a-z]+)(\/(.*))?$/) ?? [];
-	const id = Object.hasOwn(sections, section) ? section : "timeline";
-	current = { id, section: sections[id], arg: arg ? decode(arg) : undefined, prefix: "", shown: firstRows, turn: 0 };
+	const id = Object.hasOwn(sections, section) ? section : "nodes";
+	const fresh = { id, section: sections[id], arg: arg ? decode(arg) : undefined, prefix: "", shown: firstRows, turn: 0 };
+	current = arg ? fresh : pages.get(id) ?? fresh;
+	if (!arg) {
+		pages.set(id, current);
+	}
 	element("prefix")?.remove(); // show would keep the field, and its text
 	if (state.status) {
 		draw();
@@ -192,65 +234,88 @@ function navigate(event) {
 	}
 	if (event && state.status) {
 		element("title").focus({ preventScroll: true });
-		const { top } = element("details").getBoundingClientRect();
-		if (top < 0 || top > innerHeight * 3 / 4) {
-			element("sections").scrollIntoView();
-		}
+		scrollTo(0, 0);
 	}
+}
+
+function drawBar(index) {
+	const { lost, updated } = state;
+	show(element("top"), el("img", { src: "ui/icon.svg", alt: "" }), el("strong", {}, "kith"), index && [
+		el("span", { class: "cluster" }, el("span", { class: "wide" }, "cluster "), name(index.cluster)),
+		el("span", { class: "live" }, lost ? `connection lost, last data from ${clock(updated)}` : `live, ${clock(updated)}`),
+	]);
+	document.body.classList.toggle("lost", Boolean(lost));
 }
 
 function draw() {
 	if (state.asking) { // for the token
 		return;
 	}
-	const { status, index, lost, updated } = state;
-	show(element("top"), el("strong", {}, "kith"), index && [el("span", {}, "cluster ", name(index.cluster)), el("span", { class: "live" }, lost ? `connection lost, last data from ${clock(updated)}` : `live, ${clock(updated)}`)]);
-	document.body.classList.toggle("lost", Boolean(lost));
+	const { status, index, lost } = state;
+	drawBar(index);
+
 	const { level, text } = lost || status ? verdict(state) : { level: "", text: ["Asking the agent …"] };
+	element("health").className = level || "unknown";
 	show(element("verdict"), el("h1", {}, level ? mark(level, text, ".") : text));
 	document.title = `${element("verdict").textContent} ${index?.cluster ?? ""} – kith`;
-	if (!status) {
-		show(element("findings"), lost && health(state));
-		return;
+
+	const isOverview = current.section === overview && current.arg === undefined;
+	show(element("findings"), (lost || status) && health(state, isOverview ? 3 : 1));
+	if (status) {
+		drawTabs();
+		drawSection(isOverview);
 	}
-	show(element("findings"), health(state, examine));
-	const { consensus } = status;
-	show(element("nodes"), nodeTable(state), !index.read_only && !lost && consensus.leader && consensus.members.length > 1 &&
-		el("button", { type: "button", onclick: () => transfer(consensus, again) }, "Transfer leadership …"));
-	drawSection();
 }
 
-function drawSection() {
-	const { id, section, arg, data, error, ready } = current;
-	show(element("sections"), el("ul", {}, Object.entries(sections).map(([each, { title }]) =>
-		el("li", {}, el("a", { href: `#${each}`, "aria-current": each === id && "true" }, title)))));
-	const old = Boolean(section.replicated) && isOld(state);
+const compact = new Intl.NumberFormat("en", { notation: "compact" });
+
+function drawTabs() {
+	show(element("sections"), el("ul", {}, Object.entries(sections).map(([id, section]) => {
+		const n = section.count?.(state) ?? state.totals[id];
+		const count = Boolean(n) && (typeof n === "number" ? compact.format(n) : n);
+		return el("li", {}, el("a", { href: `#${id}`, "aria-current": id === current.id && "page", "data-count": count }, section.title));
+	})));
+}
+
+function drawSection(isOverview) {
+	const { id, section, arg, prefix, data, error, ready } = current;
+
+	// If the agent refuses a request, the page says why. If it does not answer, the page keeps what it has.
+	const refused = error instanceof APIError && !state.lost;
+	const old = Boolean(state.lost || error && ready && !refused || (section.replicated || arg !== undefined) && isOld(state));
 	element("details").classList.toggle("old", old);
+
 	const context = {
-		...current, events: state.events, old, readOnly: state.index.read_only || isOld(state), refresh: again,
+		...current, state, old, readOnly: state.index.read_only || old || isOld(state), refresh: again, examine,
 		more() {
 			current.shown *= 4;
 			load();
 		},
 	};
-	show(element("details"),
-		el("h2", { id: "title", tabindex: -1 }, arg === undefined ? section.title : [el("a", { href: `#${id}` }, section.title), " › ", name(arg)]),
-		section.prefix && arg === undefined && el("p", { class: "fields" }, el("label", { for: "prefix" }, "Prefix"), el("input", { id: "prefix", type: "search", autocomplete: "off", spellcheck: "false", oninput(event) {
+	const field = section.prefix && arg === undefined && el("p", { class: "fields" }, el("label", { for: "prefix" }, "Prefix"),
+		el("input", { id: "prefix", type: "search", value: prefix, autocomplete: "off", spellcheck: "false", oninput(event) {
 			Object.assign(current, { prefix: event.target.value, shown: firstRows });
 			load();
-		} })),
-		el("div", {}, old && oldNotice(state)),
-		error ? el("p", { class: "mark problem" }, error.message) : ready ? section.view(data, context) : el("p", { class: "empty" }, "Loading …"));
+		} }));
+	const shows = ready && !refused;
+	const content = shows ? section.view(data, context) : error ? el("p", { class: "problem" }, `This cannot be loaded: ${explain(error)}.`) : empty("Loading …");
+
+	show(element("details"),
+		el("h2", { id: "title", tabindex: -1, class: isOverview && "hidden" }, arg === undefined ? section.title : [el("a", { href: `#${id}` }, section.title), " › ", name(arg)]),
+		el("div", {}, old && !isOverview && oldNotice(state)),
+		el("div", { class: !(shows && section.hasCards) && "card" }, field, content));
 }
 
 const again = () => refresh(running.signal).catch(() => {}); // follow notices, too
 
 function askToken(error) {
-	state.asking = true;
+	Object.assign(state, { asking: true, lost: "", index: undefined, status: undefined });
 	document.title = "kith";
+	drawBar();
+	element("health").className = "unknown";
 	const input = el("input", { id: "token", type: "password", autocomplete: "off", required: true });
 	show(element("verdict"), el("h1", {}, "This page needs a token."));
-	for (const id of ["findings", "nodes", "sections", "details"]) {
+	for (const id of ["findings", "sections", "details"]) {
 		show(element(id));
 	}
 	element("findings").replaceChildren(el("form", { onsubmit(event) {
@@ -261,7 +326,7 @@ function askToken(error) {
 	el("p", {}, "Run ", el("code", {}, "kith ui"), " on the machine of the agent, as the user that runs it, and open the address that it prints. Or enter the token: it is in the file ",
 		el("code", {}, "http.token"), " in the state directory of the agent, and changes when the agent starts."),
 	el("p", { class: "fields" }, el("label", { for: "token" }, "Token"), input, el("button", { class: "primary" }, "Continue")),
-	sessionStorage.length > 0 && el("p", { class: "mark problem", role: "alert" }, error.message)));
+	sessionStorage.length > 0 && el("p", { class: "problem", role: "alert" }, error.message)));
 	input.focus();
 }
 
@@ -280,4 +345,5 @@ navigate();
 draw();
 start();
 window.addEventListener("hashchange", navigate);
+document.addEventListener("redraw", draw);
 document.addEventListener("visibilitychange", start);

@@ -1,26 +1,34 @@
 // The timeline, keys, functions and scheduled calls.
 import { call } from "./api.js";
-import { clock, count, el, list, name, numeric, prose, span, table, time, wide, wideNumeric } from "./dom.js";
-import { mark } from "./health.js";
-import { empty, more } from "./locks.js";
+import { clock, count, el, link, list, mark, name, nodeLink, prose, span, time } from "./dom.js";
+import { none } from "./locks.js";
+import { amount, empty, more, nextPage, numeric, ranked, table, wide, wideNumeric } from "./table.js";
+
+const instant = (date) => ranked(Date.parse(date) || 0, time(date));
+
+/** eventTable shows the newest events first. */
+export function eventTable(caption, events, limit) {
+	return table(caption, ["Time", ["About", wide], "Event"], events.toReversed().map((event) => [
+		instant(event.time), el("span", { class: "badge" }, event.kind),
+		[event.nodes?.length > 0 && [list(event.nodes), ": "], event.text, event.cause && el("small", {}, "because ", prose(event.cause.replace(/^(kith|link): /, "")))],
+	]), limit);
+}
 
 export const timeline = {
 	title: "Timeline",
 	load: async () => undefined, // the page has the events already
 	view(_, context) {
-		const events = context.events.toReversed();
+		const { events } = context.state;
 		if (!events.length) {
-			return el("p", { class: "empty" }, "Nothing has happened since the nodes started.");
+			return empty("Nothing has happened since the nodes started.");
 		}
-		return [table("Events, the newest first", ["Time", ["About", wide], "Event"], events.slice(0, context.shown).map((event) => [
-			time(event.time), event.kind,
-			[event.nodes?.length > 0 && [list(event.nodes), ": "], event.text, event.cause && el("small", {}, "because ", prose(event.cause.replace(/^(kith|link): /, "")))],
-		])), more(events.length > context.shown, context)];
+		return [eventTable("Events", events, context.shown), more(events.length > context.shown, context)];
 	},
 };
 
 export const keys = {
 	title: "Keys",
+	count: ({ status }) => status.consensus.keys,
 	replicated: true,
 	prefix: true,
 	async load({ arg, prefix, shown, signal }) {
@@ -36,9 +44,9 @@ export const keys = {
 			return value(data);
 		}
 		if (!data.length) {
-			return empty(context, "There are no keys.");
+			return none(context, "There are no keys.");
 		}
-		return [el("ul", { class: "keys" }, data.map((key) => el("li", {}, el("a", { href: `#keys/${encodeURIComponent(key)}` }, name(key))))), more(data.length === context.shown, context)];
+		return [el("ul", { class: "keys" }, data.map((key) => el("li", {}, link("keys", key)))), more(data.length === context.shown, context)];
 	},
 };
 
@@ -64,24 +72,25 @@ const silent = (nodes) => nodes.length > 0 && el("p", {}, mark("warning", "No an
 export const functions = {
 	title: "Functions",
 	load: ({ signal }) => call("functions", { signal }),
-	view(data, { shown, ...context }) {
+	view(data, context) {
 		const rows = data.functions.flatMap((each) => each.nodes.map((node) => [
-			name(each.name), name(node.node), node.calls.toLocaleString("en"), node.errors ? mark("warning", node.errors.toLocaleString("en")) : "–",
-			node.running || "–", node.waiting || "–", ...[node.p50_ms, node.p99_ms, node.max_ms].map((ms) => (node.calls ? span(ms) : "–")),
+			name(each.name), nodeLink(node.node), amount(node.calls), ranked(node.errors, node.errors ? mark("warning", node.errors.toLocaleString("en")) : "–"),
+			amount(node.running), amount(node.waiting), ...[node.p50_ms, node.p99_ms, node.max_ms].map((ms) => ranked(ms, node.calls ? span(ms) : "–")),
 		]));
 		return [
 			silent(data.silent),
 			rows.length
 				? table("Functions and their calls", ["Function", "Node", ["Calls", numeric], ["Failed", numeric], ["Running", wideNumeric], ["Waiting", wideNumeric],
-					["Median", numeric], ["99 %", wideNumeric], ["Longest", wideNumeric]], rows.slice(0, shown))
-				: el("p", { class: "empty" }, "No node offers a function."),
-			more(rows.length > shown, context),
+					["Median", numeric], ["99 %", wideNumeric], ["Longest", wideNumeric]], rows, context.shown)
+				: empty("No node offers a function."),
+			more(rows.length > context.shown, context),
 		];
 	},
 };
 
 export const scheduled = {
 	title: "Scheduled",
+	total: ({ jobs, next }) => (next ? `${jobs.length}+` : jobs.length),
 	replicated: true,
 	async load({ shown, signal }) {
 		const { entries, next } = await call(`data?stale=true&values=true&limit=${shown}&prefix=cron/`, { signal });
@@ -89,12 +98,12 @@ export const scheduled = {
 	},
 	view({ jobs, next }, context) {
 		if (!jobs.length) {
-			return el("p", { class: "empty" }, "No calls are scheduled. ", el("code", {}, "kith cron --help"), " explains how.");
+			return empty("No calls are scheduled. ", el("code", {}, "kith cron --help"), " explains how.");
 		}
 		return [table("Scheduled calls", ["Job", ["Schedule", wide], "Next", "Last", ["Node", wide], ["Took", wideNumeric], "Result"], jobs.map(({ name: title, schedule, next: at, last }) => [
-			name(title), el("code", {}, schedule), time(at), time(last?.fire_time), last?.node ? name(last.node) : "–",
-			last?.ended ? span(new Date(last.ended) - new Date(last.started)) : "–", result(last),
-		])), more(next, context)];
+			name(title), el("code", {}, schedule), instant(at), instant(last?.fire_time), nodeLink(last?.node),
+			took(last), result(last),
+		])), nextPage(next, context)];
 	},
 };
 
@@ -106,6 +115,11 @@ function job({ value: text }) {
 	} catch {
 		return [];
 	}
+}
+
+function took(last) {
+	const ms = last?.ended && new Date(last.ended) - new Date(last.started);
+	return ranked(ms, last?.ended ? span(ms) : "–");
 }
 
 function result(last) {

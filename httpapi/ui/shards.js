@@ -1,21 +1,21 @@
 // Shards: for each set a map of its shards by node, and the shards that move or have no owner.
 import { call } from "./api.js";
-import { count, el, name, numeric, span, svg, table } from "./dom.js";
-import { mark } from "./health.js";
-import { more } from "./locks.js";
+import { count, el, mark, name, nodeLink, span, svg } from "./dom.js";
+import { empty, more, numeric, ranked, table } from "./table.js";
 
 /** mostNumbered is the largest set whose shards are shown by number. Larger ones are a strip. */
 const mostNumbered = 256;
 
 export const shards = {
 	title: "Shards",
+	total: ({ sets }) => sets.reduce((sum, set) => sum + set.count, 0),
 	replicated: true,
 	load: ({ signal }) => call("shards?stale=true", { signal }),
 	view({ sets }, context) {
 		if (!sets.length) {
-			return el("p", { class: "empty" }, "No set of shards has workers.");
+			return empty("No set of shards has workers.");
 		}
-		return sets.map((set) => el("div", { class: "shard-set" }, el("h3", {}, name(set.name)), summary(set, context), map(set), changes(set, context)));
+		return sets.map((set) => el("div", { class: "shard-set part" }, el("h3", {}, name(set.name)), summary(set, context), map(set), changes(set, context)));
 	},
 };
 
@@ -56,8 +56,8 @@ function map(set) {
 		const failing = workers.find((worker) => worker.failing);
 		const fault = workers.some((worker) => worker.unreachable) ? "cannot be called" : failing && `failing: ${failing.error}`;
 		return [
-			[name(node), notes.length > 0 && el("small", {}, notes.join(", ")), fault && el("small", {}, mark("problem", fault))],
-			[owned.length, planned !== owned.length && el("small", {}, `${planned} planned`)],
+			[nodeLink(node), notes.length > 0 && el("small", {}, notes.join(", ")), fault && el("small", {}, mark("problem", fault))],
+			ranked(owned.length, [owned.length, planned !== owned.length && el("small", {}, `${planned} planned`)]),
 			draw(set, owned, (index) => (moving.has(index) ? "moving" : "owned")),
 		];
 	});
@@ -66,7 +66,7 @@ function map(set) {
 	if (missing.length) {
 		rows.push([mark("problem", "no owner"), missing.length, draw(set, missing, () => "unowned")]);
 	}
-	return table(`Shards of ${set.name} by node`, ["Node", ["Owns", numeric], ["Shards", { class: "shard-map" }]], rows);
+	return table(`Shards of ${set.name} by node`, ["Node", ["Owns", numeric], ["Shards", { class: "shard-map", fixed: true }]], rows);
 }
 
 /** draw shows some shards of a set. state returns the class of a shard. */
@@ -88,11 +88,11 @@ function changes(set, context) {
 		return undefined;
 	}
 
-	const rows = moving.slice(0, context.shown).map((shard) => [
+	const rows = moving.map((shard) => [
 		shard.index,
 		name(shard.owner),
 		name((shard.moving ? shard.planned : shard.successor) ?? "–"),
-		shard.draining_ms ? mark("warning", `draining for ${span(shard.draining_ms)}`) : "waits for its turn",
+		ranked(shard.draining_ms, shard.draining_ms ? mark("warning", `draining for ${span(shard.draining_ms)}`) : "waits for its turn"),
 	]);
-	return [table(`Moves in ${set.name}`, ["Shard", "From", "To", "State"], rows), more(moving.length > context.shown, context)];
+	return [table(`Moves in ${set.name}`, ["Shard", "From", "To", "State"], rows, context.shown), more(moving.length > context.shown, context)];
 }

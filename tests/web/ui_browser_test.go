@@ -117,7 +117,7 @@ func (b *tab) text(selector string) string {
 // click clicks on the button or link with this text.
 func (b *tab) click(text string) {
 	b.t.Helper()
-	b.await(fmt.Sprintf(`[...document.querySelectorAll("a, button")].filter((e) => e.textContent === %q && !e.disabled).slice(-1).map((e) => e.click()).length`, text))
+	b.await(fmt.Sprintf(`[...document.querySelectorAll("a, button:not(.sort)")].filter((e) => e.textContent === %q && !e.disabled).slice(-1).map((e) => e.click()).length`, text))
 }
 
 // screenshot stores a picture of the whole page, which go test keeps with -artifacts.

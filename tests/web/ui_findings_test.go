@@ -73,15 +73,15 @@ func TestPageCountsJobOnce(t *testing.T) {
 
 // checkRawError: an error of the program neither fills the headline nor turns prose into code.
 func checkRawError(page *tab) {
-	const clause = `shard 3 of "a: b" is in quarantine`
-	const cause = clause + ": unexpected `x in the input"
+	const summary = `Shard 3 of "a: b" is in quarantine`
+	const detail = "unexpected `x in the input"
 
 	page.await(fmt.Sprintf(`(Promise.all([import("/ui/dom.js"), import("/ui/health.js")]).then(([dom, health]) => {
-		const findings = [{level: "problem", about: "shards", cause: %q}];
+		const findings = [{level: "problem", about: "shards", summary: %q, detail: %q}];
 		window.headline = health.verdict({status: {consensus: {}, findings}, nodes: []}).text.join("");
 		window.commands = [...dom.el("p", {}, dom.prose(%q)).querySelectorAll("code")].map((c) => c.textContent).join();
-	}), true)`, cause, cause+"; run `kith status` (`ss -l`)"))
-	page.await(fmt.Sprintf(`window.headline === %q`, "The cluster works, but "+clause))
+	}), true)`, summary, detail, detail+"; run `kith status` (`ss -l`)"))
+	page.await(fmt.Sprintf(`window.headline === %q`, summary+"; the rest of the cluster works"))
 	page.await(`window.commands === "kith status,ss -l"`)
 }
 
@@ -92,17 +92,15 @@ func TestPageBlamesOddList(t *testing.T) {
 	page := open(t, startBrowser(t), serve(t, node).url+"/ui#token="+readToken)
 	page.awaitText("#verdict", "The node is healthy")
 
-	const cause = "charlie's peers list lacks bravo"
-	const odd = `{code: "peers-list-differs", level: "warning", subject: "charlie", cause, text: cause}`
+	const odd = `{code: "peers-list-differs", level: "warning", nodes: ["charlie"], summary: "charlie's peers list lacks bravo"}`
 	for findings, want := range map[string]string{
-		`{code: "cluster-incomplete", level: "problem"}, {code: "peers-lists-disagree", level: "problem", cause}`: "The cluster cannot form: " + cause,
-		odd:              "The cluster works, but " + cause,
-		odd + ", " + odd: "The cluster works, but charlie needs attention",
+		`{code: "cluster-incomplete", level: "problem"}, {code: "peers-lists-disagree", level: "problem"}`: "The cluster cannot form, because the peers lists differ",
+		odd: "The cluster works, but charlie needs attention",
 	} {
 		page.await(fmt.Sprintf(`(Promise.all([import("/ui/dom.js"), import("/ui/health.js")]).then(([dom, health]) => {
-			const cause = %q, nodes = ["alpha", "bravo", "charlie"].map((name) => ({name}));
+			const nodes = ["alpha", "bravo", "charlie"].map((name) => ({name}));
 			window.headline = dom.el("p", {}, health.verdict({status: {consensus: {}, findings: [%s]}, nodes}).text).textContent;
-		}), true)`, cause, findings))
+		}), true)`, findings))
 		page.await(fmt.Sprintf(`window.headline === %q`, want))
 	}
 }

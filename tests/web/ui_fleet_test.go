@@ -25,7 +25,7 @@ func TestFleetPage(t *testing.T) {
 
 	page := open(t, browser, serve(t, cluster.Node("web-0")).url+"/ui#token="+url.QueryEscape(fullToken))
 	page.awaitText("#verdict", "The cluster is healthy, with 15 nodes")
-	page.awaitText("#findings", "12 observers")
+	page.awaitText("#figures", "12 observers")
 	page.awaitText("#others", "11 more observers")
 	page.await(`/alpha.*bravo.*charlie.*web-0/s.test(document.querySelector("#nodes").innerText) && !document.querySelector("#nodes").innerText.includes("web-7")`)
 	page.screenshots("fleet")

@@ -29,7 +29,7 @@ func TestPageShowsForwardingAndQuota(t *testing.T) {
 	}
 
 	page := open(t, browser, serve(t, node).url+"/ui#token="+readToken)
-	page.awaitText("#findings", "Keys: 512 KiB of 16 MiB (3 %)")
+	page.awaitText("#figures", "Keys\n512 KiB\n3 % of 16 MiB")
 	page.click("Forwarding")
 	page.awaitText("#details", "This node forwards no HTTP requests.")
 
@@ -45,6 +45,6 @@ func TestPageShowsForwardingAndQuota(t *testing.T) {
 	page.awaitText("#details", hostile)
 	page.await(`[...document.querySelectorAll("#details tbody tr")].map((row) => [...row.cells].slice(1).map((cell) => cell.textContent)).join(" ")` +
 		` === "–,! 2,–,–,– 3,–,–,–,–"`)
-	page.await(`!document.querySelector("img")`)
+	page.await(`!document.querySelector("main img")`)
 	page.screenshots("forwarding")
 }

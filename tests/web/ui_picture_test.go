@@ -39,11 +39,13 @@ func TestPicture(t *testing.T) {
 	}
 
 	page := open(t, browser, serve(t, cluster.Node("alpha")).url+"/ui#token="+readToken)
-	page.run(chromedp.EmulateViewport(1000, 400))
+	page.run(chromedp.EmulateViewport(1120, 400))
 	page.click("Shards")
 	page.await(`[...document.querySelector(".shard-set table")?.tBodies[0].rows ?? []]` +
 		`.map((row) => row.querySelectorAll("li:not(.moving)").length).join() === "8,8,8"`)
+	page.click("Nodes")
 	page.awaitText("#verdict", "All 3 nodes are healthy")
+	page.awaitText("#figures", "% of")
 
 	if text := page.text("body"); strings.Contains(text, filepath.Dir(t.TempDir())) {
 		t.Fatalf("the page shows a path:\n%s", text)

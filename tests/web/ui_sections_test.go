@@ -34,16 +34,21 @@ func TestPageSections(t *testing.T) {
 	page.awaitText("#details", "stock")
 	page.run(chromedp.SendKeys("#prefix", "pr"))
 	page.await(`document.querySelector(".keys").innerText === "price"`)
+	page.click("price")
+	page.awaitText("pre", "low")
+	page.is("history.back()")
+	page.await(`document.querySelector(".keys")?.innerText === "price" && document.querySelector("#prefix").value === "pr"`)
+
 	page.click("Locks")
 	page.awaitText("#details", "100%")
 	page.await(`document.querySelector("#prefix").value === ""`)
 
 	for _, tt := range []struct{ fragment, want string }{
-		{"locks/100%", "Locks › 100%\n\nalpha has held this lock"},
-		{"locks/é 5%", "Locks › é 5%\n\nalpha has held this lock"},
+		{"locks/100%", "alpha has held this lock"},
+		{"locks/é 5%", "alpha has held this lock"},
 		{"locks/%ff", "The lock %ff is free"},
 		{"locks/", "Holder"},
-		{"constructor", "Timeline"},
+		{"constructor", "Members"},
 		{"keys/price", "low"},
 	} {
 		page.is(fmt.Sprintf("location.hash = %q", tt.fragment))

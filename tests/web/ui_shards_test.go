@@ -58,19 +58,21 @@ func TestShardMap(t *testing.T) {
 	page.awaitText("#details", "draining for ")
 	page.await(tenants + `.querySelectorAll("li.moving").length === 3`)
 	page.awaitText("#details", hostile)
-	page.await(`document.querySelector("li.unowned")?.textContent === "1" && !document.querySelector("img")`)
+	page.await(`document.querySelector("li.unowned")?.textContent === "1" && !document.querySelector("main img")`)
 	page.await(`[...document.querySelectorAll(".shard-map path.owned")].map((e) => e.getAttribute("d").split("M").length - 1).join() === "150,150"`)
 	page.screenshots("shards")
 
 	letDrain()
 	page.await(`/^alpha \d,\d,\d;bravo \d,\d,\d$/.test(` + shown + `)`)
 
-	page.awaitText("#verdict", "The cluster works, but")
+	page.awaitText("#verdict", "; the rest of the cluster works")
+	page.click("Nodes")
 	page.awaitText("#findings", "on purpose")
+	page.click("Shards")
 
 	cluster.Kill("alpha")
 	page.await(shown + ` === "bravo 0,1,2,3,4,5"`)
-	page.awaitText("#findings", "no owner for shard 1 of ")
+	page.await(`document.querySelector("#findings").textContent.includes("no owner for shard 1 of ")`)
 }
 
 // TestOldState: without a majority, the page marks the replicated state as old, until the majority
@@ -100,9 +102,10 @@ func TestOldState(t *testing.T) {
 	cluster.Kill("alpha")
 	page.awaitText("#verdict", "there is no leader")
 	page.awaitText("#details", "owners not confirmed")
-	page.awaitText("#nodes", "not confirmed")
 	page.await(`!document.querySelector("#details .mark.ok")`)
 	page.screenshots("old")
+	page.click("Nodes")
+	page.awaitText("#nodes", "not confirmed")
 
 	for _, section := range []string{"Locks", "Groups", "Keys", "Scheduled", "Shards"} {
 		page.click(section)

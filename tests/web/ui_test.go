@@ -85,7 +85,7 @@ func TestStatusPage(t *testing.T) {
 	page.awaitText("#verdict", "All 3 nodes are healthy")
 	page = open(t, browser, alpha.url+"/ui#token="+strings.NewReplacer("+", "%2B", "/", "%2F", "=", "%3D").Replace(fullToken))
 	page.awaitText("#verdict", "All 3 nodes are healthy")
-	page.awaitText("#findings", "Leader: charlie since ")
+	page.awaitText("#figures", "Leader\ncharlie\nsince ")
 	page.await(`location.hash === "" && !document.body.innerHTML.includes("full+token")`)
 
 	page.click("Locks")
@@ -106,9 +106,10 @@ func TestStatusPage(t *testing.T) {
 	page.click("Keys")
 	page.click(hostile)
 	page.awaitText("pre", hostile)
-	page.await(`!document.querySelector("img") && document.title.includes("healthy")`)
+	page.await(`!document.querySelector("main img") && document.title.includes("healthy")`)
 	page.click("Timeline")
 	page.awaitText("#details", "charlie leads the cluster")
+	page.click("Nodes")
 	page.screenshots("healthy")
 
 	page.click("Transfer leadership …")
@@ -117,7 +118,7 @@ func TestStatusPage(t *testing.T) {
 	page.click("Transfer leadership")
 	cluster.Await("another node leads", func() bool { leader := node.Status().Consensus.Leader; return leader != "" && leader != "charlie" })
 	leader := node.Status().Consensus.Leader
-	page.awaitText("#findings", "Leader: "+leader+" since ")
+	page.awaitText("#figures", "Leader\n"+leader+"\nsince ")
 
 	t.Run("reading", func(t *testing.T) {
 		page := open(t, browser, alpha.url+"/ui#token="+readToken)
@@ -133,23 +134,32 @@ func TestStatusPage(t *testing.T) {
 	if err := node.TransferLeader(ctx, "charlie"); err != nil {
 		t.Fatal(err)
 	}
-	page.awaitText("#findings", "Leader: charlie since ")
+	page.awaitText("#figures", "Leader\ncharlie\nsince ")
 	cluster.Kill("charlie")
 	page.awaitText("#verdict", "charlie is down; the cluster works without it")
 	page.awaitText("#findings", "charlie does not run")
 	page.awaitText("#findings", "systemctl start")
 	page.awaitText("tr.sick", "charlie")
-	page.await(`/Leader: (alpha|bravo)/.test(document.querySelector("#findings").innerText)`)
-	page.await(`/because charlie (has crashed|did not answer)/.test(document.querySelector("#details").innerText)`)
+	page.await(`/Leader\n(alpha|bravo)/.test(document.querySelector("#figures").innerText)`)
+	page.await(`document.querySelector("#health").className === "problem"`)
 	page.screenshots("leader-killed")
+	page.click("Timeline")
+	page.await(`/because charlie (has crashed|did not answer)/.test(document.querySelector("#details").innerText)`)
 	page.run(chromedp.EmulateViewport(390, 844))
 	page.await(`(document.querySelector(".findings .mark > :last-child").append("/var/lib/" + "long".repeat(20)), document.documentElement.scrollWidth <= innerWidth)`)
 
+	page.click("Keys")
+	page.click(hostile)
+	page.awaitText("pre", hostile)
 	alpha.end()
 	page.awaitText("#verdict", "does not answer")
 	page.awaitText("#findings", "run kith ui for the address")
 	page.awaitText("#top", "connection lost, last data from ")
+	page.awaitText("#details.old pre", hostile)
 	page.screenshots("agent-ended")
+	page.click("Keys")
+	page.awaitText("#details.old .keys", hostile)
+	page.await(`!document.body.innerText.includes("Failed to fetch")`)
 }
 
 // testOtherSite: a page of another server, even with the token, reads and changes nothing.
