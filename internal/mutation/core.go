@@ -98,6 +98,8 @@ const (
 	LagEndsSession Kind = "lag-ends-session"
 	// RenewWithoutWriting renews the sessions of a node whose proposals do not reach the leader.
 	RenewWithoutWriting Kind = "renew-without-writing"
+	// LeadByCopy lets a node accept a call for a group's leader because its copy of the state names it.
+	LeadByCopy Kind = "lead-by-copy"
 	// HideStall reports the last status of a stalled Raft loop as current.
 	HideStall Kind = "hide-stall"
 	// WaitForLog calls the program's log handler without a queue.

@@ -145,6 +145,7 @@ func (m *member) stop() {
 func (m *member) onTick() {
 	m.tick++
 	m.noteLeaderless()
+	m.noteSoleVoter()
 	m.warnNoLeader()
 	m.tickRaft()
 	if m.lead != m.id { // a leader's own proposals are in its log, and need no retry
@@ -228,6 +229,7 @@ func (m *member) step(msg *pb.Message) {
 	}
 
 	m.measure(msg)
+	m.noteContactBy(msg)
 	m.takeLeaderTime(msg)
 	m.ifLeading(func(l *leader) { l.noteMessage(msg) })
 	switch msg.GetType() {
