@@ -29,7 +29,7 @@ func (m *Messenger) AwaitSubscribers(ctx context.Context, peers []string) {
 		asking.Go(func() {
 			m.poll(ctx, func() bool { return p.Status().State != Connecting })
 			if c := p.conn.Load(); c != nil {
-				c.request(ctx, Message{Subject: subjectSubscribed}) // after an error, the subscribers get a LagError
+				c.request(ctx, Message{Subject: subjectSubscribed}, "") // after an error, the subscribers get a LagError
 			}
 		})
 	}
