@@ -2,23 +2,23 @@ package httpwire
 
 import (
 	"bytes"
-	"encoding/json"
-	jsonv2 "encoding/json/v2"
+	jsonv1 "encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 )
 
 // JSON makes encoding/json/v2 write and accept what encoding/json does. It only saves the pass in which
 // that package checks the syntax before it decodes.
-var JSON = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+var JSON = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false))
 
 // DecodeStrict decodes a JSON object without unknown fields.
 func DecodeStrict(text []byte, v any) error {
-	dec := json.NewDecoder(bytes.NewReader(text))
+	dec := jsonv1.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 
 	err := dec.Decode(v)
-	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	wrong, ok := errors.AsType[*jsonv1.UnmarshalTypeError](err)
 	switch {
 	case !ok:
 		return err
@@ -30,9 +30,9 @@ func DecodeStrict(text []byte, v any) error {
 
 // Convert encodes src as JSON, and decodes the result into dst.
 func Convert(src, dst any) error {
-	data, err := json.Marshal(src)
+	data, err := jsonv1.Marshal(src)
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(data, dst)
+	return jsonv1.Unmarshal(data, dst)
 }
