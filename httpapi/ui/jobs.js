@@ -27,6 +27,7 @@ export async function runningOn(node, signal) {
 export const jobs = {
 	title: "Jobs",
 	replicated: true,
+	scans: true,
 	total: ({ all }) => all.reduce((sum, queue) => sum + queue.waiting + queue.delayed + queue.running + queue.set_aside, 0),
 	async load({ arg, shown, signal }) {
 		const all = await queues(signal);

@@ -67,11 +67,16 @@ async function refresh(signal) {
 	if (state.recalled <= state.noticed || Date.now() - state.recalled > recallEvery) {
 		recall(signal);
 	}
-	if (!current.loading) {
+	if (!current.loading && isDue(current)) {
 		load();
 	}
 	confirm(signal);
 	countAll(signal);
+}
+
+/** isDue reports whether a page needs new data. One whose requests scan all jobs waits for a change of the state, or for a minute. */
+function isDue({ section, loaded, error }) {
+	return !section.scans || !loaded || error || loaded.revision !== state.status.consensus.revision || Date.now() - loaded.time > countEvery;
 }
 
 /** countAll updates the counts of the tabs that are not shown. */
@@ -199,7 +204,7 @@ async function listen(signal) {
 async function load() {
 	const shown = current;
 	const turn = ++shown.turn;
-	shown.loading = true;
+	Object.assign(shown, { loading: true, loaded: { revision: state.status.consensus.revision, time: Date.now() } });
 	const result = await shown.section.load({ ...shown, signal: running.signal }).then((data) => ({ data, ready: true, error: undefined }), (error) => ({ error }));
 	if (turn !== shown.turn) {
 		return;

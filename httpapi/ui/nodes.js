@@ -19,6 +19,7 @@ const recentEvents = 4;
 export const nodes = {
 	title: "Nodes",
 	hasCards: true,
+	scans: true,
 	count: ({ nodes: all }) => all.length,
 	load: async (context) => (context.arg === undefined ? undefined : loadNode(context)),
 	view(data, context) {
