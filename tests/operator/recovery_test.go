@@ -77,7 +77,7 @@ func (o *operator) majorityLost() bool {
 	// Later writes may be on the lost disks only.
 	receipts := o.cluster.receiptsSoFar()
 	o.await("all machines have the writes", func() error { return o.serves(o.machines...) })
-	o.wait(tick)
+	o.wait(tick + 2*o.sync) // a node serves a write before its own disk has it
 
 	o.halt(lost...)
 	for _, m := range lost {
