@@ -33,9 +33,8 @@ import (
 func TestRandomJobs(t *testing.T) {
 	forSeeds(t, max(*faultsSeeds/2, 1), func(t *testing.T, seed uint64) {
 		s := &jobSimulation{
-			t:        t,
 			chance:   rand.New(rand.NewPCG(seed, 0)),
-			names:    kithtest.Names(3 + 2*int(seed%2)),
+			names:    kithtest.Names(3 + 2*int(seed%4/3)),
 			dice:     rand.New(rand.NewPCG(seed, 1)),
 			runs:     make(map[int]jobRun),
 			promised: make(map[int]bool),
@@ -62,7 +61,7 @@ const jobLimit = 2
 func isLimitedJob(n int) bool  { return n%5 == 0 }
 func isCanceledJob(n int) bool { return n%13 == 0 }
 func isDeafJob(n int) bool     { return n%17 == 0 }
-func isShortJob(n int) bool    { return n/200%2 == 1 }
+func isShortJob(n int) bool    { return n%300 >= 200 }
 
 type jobSimulation struct {
 	t        *testing.T
@@ -91,16 +90,16 @@ type jobRun struct {
 func jobQueue(node *kith.Node) *jobs.Queue[int] { return jobs.New[int](node, "q", jobs.Options{}) }
 
 func (s *jobSimulation) program(_ context.Context, r *replica.Replica) error {
-	r.Work(jobQueue(r.Node()).Worker(3, s.work))
+	r.Work(jobQueue(r.Node()).Worker(3, func(ctx context.Context, j *jobs.Job[int]) error { return s.work(ctx, r.Node(), j) }))
 	return r.Wait()
 }
 
-func (s *jobSimulation) work(ctx context.Context, j *jobs.Job[int]) error {
+func (s *jobSimulation) work(ctx context.Context, node *kith.Node, j *jobs.Job[int]) error {
 	took, fails := s.begin(ctx, j)
 	switch n := j.Args; {
 	case isShortJob(n):
-	case isDeafJob(n): // it ignores its context, and then claims success
-		time.Sleep(10 * took)
+	case isDeafJob(n): // it ignores its context while its process lives, and then claims success
+		wakeup.Sleep(node.Context(), min(10*took, 25*time.Second))
 	case !wakeup.Sleep(ctx, took) || fails:
 		return errors.New("on purpose")
 	}
@@ -142,7 +141,7 @@ func (s *jobSimulation) begin(ctx context.Context, j *jobs.Job[int]) (took time.
 }
 
 func (s *jobSimulation) run(t *testing.T, c *kithtest.Cluster) {
-	s.c = c
+	s.t, s.c = t, c
 	sim.AwaitReady(t, c)
 
 	var adding sync.WaitGroup
@@ -156,7 +155,7 @@ func (s *jobSimulation) run(t *testing.T, c *kithtest.Cluster) {
 				adding.Go(func() { s.order(nodes[n/2%len(nodes)], n) }) // a retry
 			}
 			if !isShortJob(n) {
-				wakeup.Sleep(ctx, 200*time.Millisecond)
+				wakeup.Sleep(ctx, 400*time.Millisecond)
 			}
 		}
 	})
