@@ -27,6 +27,8 @@ func (c *outdatedCluster) ListState() Replicated               { return c.state 
 func (c *outdatedCluster) AgreedPeers() (*peers.Peers, uint64) { return c.state.Agreed, 1 }
 func (c *outdatedCluster) MemberPeers() *peers.Peers           { return c.state.Agreed }
 
+func (c *outdatedCluster) AnnounceOmitted(context.Context, []*peers.Peer) []string { return nil }
+
 func (c *outdatedCluster) Ask(_ context.Context, name, _ string, _ Question) (Report, bool) {
 	if name == c.silent {
 		return Report{}, true
