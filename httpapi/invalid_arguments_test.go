@@ -30,6 +30,8 @@ func TestNoServerErrorForArguments(t *testing.T) {
 		"STREAM /serve/~", "STREAM /serve/f#?cache=~&timeout=~", "STREAM /serve/f#?concurrency=~&priority=~",
 		"STREAM /serve-shards/~?count=1", "STREAM /serve-shards/s#?count=~", "STREAM /serve-shards/s#?count=1&drain=~&load=~",
 		"GET /shards/~", "GET /shard-of/~?key=~", "PUT /drained/~", "POST /retry-shards/~", "GET /services/~",
+		"GET /jobs/~", "GET /jobs/q?id=~", "GET /jobs/q?after=~&limit=~", "POST /jobs/q?id=~&delay=~ {}", "POST /jobs/q?key=~&limit=~ {}",
+		"DELETE /jobs/q?id=~", "POST /retry-jobs/~?state=set-aside&after=~",
 		"POST /leader?name=x~", "GET /rtt?to=~", "GET /events?since=~", `PUT /peers/~ {"port":~}`, `PUT /limits {"key_bytes":~}`,
 	} {
 		for _, value := range values {

@@ -42,6 +42,9 @@ with their locks and ephemeral keys. Revisions continue far above all earlier on
 fencing tokens keep growing. The clients of "kith clients add" are those of the backup
 too: remove again those that you have removed since, and add the newer ones.
 
+Background jobs that had not ended at the time of the backup run again. The command says
+how many.
+
 FILE may be a pipe, or "-" for standard input; no copy of it is written to a disk. The
 directory must be empty, unless --replace is given: then the node's former state stays in
 it, in files whose names end in ".lost-" and the time. Run this as the user that runs the
@@ -218,13 +221,15 @@ func (n *newCluster) start(d *recovery.Directory) error {
 	for item := range d.State.Range(clientlist.Prefix, "") {
 		clients = append(clients, strings.TrimPrefix(item.Key, clientlist.Prefix))
 	}
+	jobs, queues := pendingJobs(d.State)
 	result := struct {
 		Cluster  string `json:"cluster"`
 		Revision uint64 `json:"revision"`
 		Name     string `json:"name"`
 		Dir      string `json:"dir"`
 		Former   string `json:"former,omitempty"`
-	}{d.State.Cluster().GetId(), d.State.Revision(), d.Name, d.Path, former}
+		Jobs     int    `json:"jobs,omitempty"`
+	}{d.State.Cluster().GetId(), d.State.Revision(), d.Name, d.Path, former, jobs}
 	return n.print(result, func() {
 		n.say("%s is the first member of the new cluster %s, at revision %d", d.Name, result.Cluster, result.Revision)
 		if former != "" {
@@ -232,6 +237,9 @@ func (n *newCluster) start(d *recovery.Directory) error {
 		}
 		if len(clients) > 0 {
 			n.say("it admits the ZeroMQ clients %s: remove again those that were removed after this state", strings.Join(clients, ", "))
+		}
+		if jobs > 0 {
+			n.say("%s will run when workers start, even if they have run in the former cluster: %s", phrase.Count(jobs, "job"), phrase.Some(queues))
 		}
 		n.say("\nNext:\n  1. On all other nodes, remove the state directory, or run kith reset: it belongs to the former cluster.\n"+
 			"  2. Start %s, and check that it logs the state directory %s.\n"+

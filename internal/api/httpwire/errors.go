@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/kith-go/kith/internal/api/jobstore"
 	"github.com/kith-go/kith/internal/base/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/kv"
@@ -57,6 +58,11 @@ var ReplyErrors = []struct {
 	{shard.ErrNoOwner, "no owner", http.StatusServiceUnavailable},
 	{shard.ErrForgotten, "forgotten", http.StatusConflict},
 	{shard.ErrCount, "count", http.StatusConflict},
+
+	{jobstore.ErrNotFound, "no such job", http.StatusNotFound},
+	{jobstore.ErrExists, "job exists", http.StatusConflict},
+	{jobstore.ErrEnded, "job ended", http.StatusConflict},
+	{jobstore.ErrFull, "queue full", http.StatusTooManyRequests},
 
 	{transport.ErrNoPeer, "no such peer", http.StatusNotFound},
 	{transport.ErrNoHandler, "no handler", http.StatusNotFound},
