@@ -42,6 +42,9 @@ func (m *Monitor) facts() *health.Node {
 	if jobs := m.jobs.Load(); jobs != nil {
 		f.Jobs = *jobs
 	}
+	if queues := m.queues.Load(); queues != nil {
+		f.Queues = *queues
+	}
 	if err := m.Ended(); err != nil {
 		f.Ended = err.Error()
 	}

@@ -94,6 +94,7 @@ type Monitor struct {
 	confirmed   atomic.Pointer[time.Time]    // when the node was last found ready; nil before
 	confirming  atomic.Pointer[time.Time]    // when the read of keepConfirmed began; nil between reads
 	jobs        atomic.Pointer[[]health.Job] // nil before the first reading
+	queues      atomic.Pointer[[]kithtype.JobQueue]
 }
 
 // Run refreshes the facts that the monitor keeps between calls, until ctx ends.
@@ -101,6 +102,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { m.watchJobs(ctx) })
+	watching.Go(func() { m.watchQueues(ctx) })
 	watching.Go(func() { m.keepConfirmed(ctx) })
 	if m.Dir != "" && !m.Host.Simulated {
 		watching.Go(func() { m.disk.run(ctx, func() (int64, bool) { return host.FreeSpace(m.Dir) }) })

@@ -37,6 +37,7 @@ type Node struct {
 	Drain        kithtype.Drain // this node's own, which Status.Drains lacks until the cluster has it
 	Stragglers   []straggler.Work
 	Jobs         []Job
+	Queues       []kithtype.JobQueue
 	Shards       []shard.Status // at least the sets that have a finding
 	Unmet        []FailedCheck  // the conditions for readiness that failed when they were last checked
 
