@@ -96,7 +96,7 @@ LAST_SEED ?= 60
 faults:
 	$(REPEAT) -twice memory:1 faults:11-12 shards:11-12 requests:3 stops:5 forward:5 late:5 containment:9 operator:9-12
 	$(REPEAT) faults:9-10 faults:13-$(LAST_SEED) shards:9-10 shards:13-18 requests:4-6 stops:6-20 drains:6-10 forward:6-15 \
-		late:6-15 containment:10-$(LAST_SEED) operator:13-30 expect:5-34
+		jobs:5-8 late:6-15 containment:10-$(LAST_SEED) operator:13-30 expect:5-34
 faults-race:
 	@mkdir -p bin
 	$(GO) run -exec "env CGO_ENABLED=1" ./tests/run -hang $(HANG) in . $(KEEP) -timeout 55m ./tests/faults -race -trimpath=false \
