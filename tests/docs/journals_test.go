@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -46,4 +47,9 @@ func TestJournalsPage(t *testing.T) {
 		story.script + killTicketOwners
 	story.outputs = append(story.outputs, "ticket 3 from alpha\n", "ticket 4 from alpha\n", "PASS\n")
 	story.follow(t, anyNode)
+}
+
+// anyNode masks the names of nodes.
+func anyNode(text string) string {
+	return regexp.MustCompile(`\b(alpha|bravo|charlie)\b`).ReplaceAllString(text, "NODE")
 }

@@ -33,11 +33,11 @@ func programs(t *testing.T) map[string]program {
 	all := make(map[string]program)
 	for _, page := range pages(t) {
 		p := program{others: make(map[string]string)}
-		for i, b := range pageBlocks(t, page) {
+		for _, b := range pageBlocks(t, page) {
 			switch {
 			case !strings.HasPrefix(b.text, "package main") || strings.Contains(b.text, `"testing"`):
 			case !strings.Contains(b.text, "\nfunc main()"):
-				p.others[fmt.Sprintf("block%d.go", i)] = b.text
+				p.others[fileName.FindStringSubmatch(b.before)[1]] = b.text // replaces an earlier version
 			case p.main != "":
 				t.Fatalf("%s is the second program of its page", b.name)
 			default:

@@ -7,12 +7,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"
 )
@@ -39,8 +39,23 @@ go() {
 // TestTutorial follows docs/tutorial.md in one shell, on free ports.
 func TestTutorial(t *testing.T) {
 	long.Test(t)
-	need.Program(t, "curl", "curl")
-	newStory(t, pageBlocks(t, "docs/tutorial.md")).follow(t, anyNode)
+	python, err := exec.LookPath(findPyZMQ(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	bin := t.TempDir()
+	if err := os.Symlink(python, filepath.Join(bin, "python3")); err != nil {
+		t.Fatal(err)
+	}
+
+	story := newStory(t, pageBlocks(t, "docs/tutorial.md"))
+	story.script = fmt.Sprintf("PATH=%q:$PATH\n", bin) + story.script
+	story.follow(t, withoutKillNotes)
+}
+
+// withoutKillNotes removes the lines in which the shell reports a killed job, at a time of its choice.
+func withoutKillNotes(text string) string {
+	return regexp.MustCompile(`(?m)^.* Killed .*\n`).ReplaceAllString(text, "")
 }
 
 // story is a page that a reader follows in one shell.
@@ -49,9 +64,15 @@ type story struct {
 	outputs []string // the blocks marked "text"
 }
 
-// newStory reads the blocks of a page. The sentence before a file ends with its name.
+// The sentence before a file ends with its name. The sentence before an addition also says where it goes.
+var (
+	fileName  = regexp.MustCompile("`([\\w.]+)`:\\s*$")
+	insertion = regexp.MustCompile("above the line with `([^`]+)` in `[\\w.]+`:\\s*$")
+)
+
+// newStory reads the blocks of a page.
 func newStory(t *testing.T, blocks []block) (s story) {
-	fileName := regexp.MustCompile("`([\\w.]+)`:\\s*$")
+	files := make(map[string]string)
 	for _, b := range blocks {
 		switch name := fileName.FindStringSubmatch(b.before); {
 		case b.language == "sh" || b.language == "bash":
@@ -59,7 +80,8 @@ func newStory(t *testing.T, blocks []block) (s story) {
 		case b.language == "text":
 			s.outputs = append(s.outputs, b.text)
 		case name != nil:
-			s.script += saveCommand(name[1], b.text)
+			files[name[1]] = edited(t, files[name[1]], b)
+			s.script += saveCommand(name[1], files[name[1]])
 		default:
 			t.Fatalf("%s is not a command, an output or a file", b.name)
 		}
@@ -69,6 +91,21 @@ func newStory(t *testing.T, blocks []block) (s story) {
 		t.Fatal("the page shows no output")
 	}
 	return s
+}
+
+// edited returns a file after the reader has added a block to it, or replaced it with the block.
+func edited(t *testing.T, file string, b block) string {
+	where := insertion.FindStringSubmatch(b.before)
+	if where == nil {
+		return b.text
+	}
+	if n := strings.Count(file, where[1]); n != 1 {
+		t.Fatalf("%s: the file has %q %d times", b.name, where[1], n)
+	}
+
+	lines := slices.Collect(strings.Lines(file))
+	at := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, where[1]) })
+	return strings.Join(slices.Insert(lines, at, b.text), "")
 }
 
 // saveCommand returns a shell command that writes a file.
@@ -88,11 +125,6 @@ func (s story) follow(t *testing.T, mask func(string) string) {
 			t.Fatalf("the output lacks\n%s", want)
 		}
 	}
-}
-
-// anyNode masks the names of nodes.
-func anyNode(text string) string {
-	return regexp.MustCompile(`\b(alpha|bravo|charlie|delta)\b`).ReplaceAllString(text, "NODE")
 }
 
 // withFreePorts replaces each port of a story with a reserved one.
