@@ -11,7 +11,7 @@
 // Package peers defines which nodes should exist, and consensus decides everything that all nodes
 // must agree on.
 //
-// Gossip needs no majority. docs/comparison.md lists what else works without one.
+// Gossip needs no majority. docs/reference/switching.md lists what else works without one.
 //
 // # How it works
 //

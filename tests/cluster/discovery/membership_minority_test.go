@@ -13,7 +13,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// TestMembershipWithoutMajority checks the table of docs/comparison.md.
+// TestMembershipWithoutMajority checks the table of docs/reference/switching.md.
 func TestMembershipWithoutMajority(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		observer := c.AddObserver("observer")
