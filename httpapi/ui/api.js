@@ -96,8 +96,7 @@ export async function* events(path, signal) {
 	const reader = reply.body.pipeThrough(new TextDecoderStream()).getReader();
 	for (let rest = ""; ;) {
 		const timer = setTimeout(() => reader.cancel(), silence);
-		const { done, value } = await reader.read();
-		clearTimeout(timer);
+		const { done, value } = await reader.read().finally(() => clearTimeout(timer));
 		if (done) {
 			return;
 		}
