@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/base/phrase"
 	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/sockerr"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -60,8 +61,9 @@ func (c *core) checkBase() {
 // that is down delays it by one dial. If an old node answers, it halts this replica.
 func (c *core) raiseToBase() {
 	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
+	mayRun := make(map[string]bool)
 	for began := time.Now(); ; {
-		c.tryRaiseToBase(time.Since(began) < basePatience)
+		c.tryRaiseToBase(mayRun, time.Since(began) < basePatience)
 		if c.Feature() >= state.BaseFeature {
 			close(c.atBase)
 			return
@@ -72,7 +74,7 @@ func (c *core) raiseToBase() {
 	}
 }
 
-func (c *core) tryRaiseToBase(patient bool) {
+func (c *core) tryRaiseToBase(mayRun map[string]bool, patient bool) {
 	// The level may have risen while this node was down. A leader that it follows is no old node, so
 	// the node catches up first, however long that takes.
 	ctx, cancel := context.WithTimeout(c.ctx, c.allowWrite(baseReadTimeout))
@@ -82,21 +84,21 @@ func (c *core) tryRaiseToBase(patient bool) {
 		return
 	}
 
-	switch old, unsure := c.findOldNodes(); {
+	switch old := c.findOldNodes(mayRun); {
 	case c.Feature() >= state.BaseFeature:
 	case len(old) > 0:
 		c.fail(&HaltError{fmt.Errorf("it cannot work with %s, whose release is older than %s: %s; "+
 			"this node's state is intact, so it can go back to its former release",
 			phrase.List(old), state.BaseRelease, link.UpgradeAdvice)})
-	case isCurrent && !(unsure && patient):
+	case isCurrent && !(len(mayRun) > 0 && patient):
 		c.proposeFeature(state.BaseFeature)
 	}
 }
 
 // findOldNodes probes all other members and observers, and returns the sorted names of those that are
-// below state.BaseFeature. unsure reports a node that has neither answered nor looks stopped. It blocks
-// as long as one dial.
-func (c *core) findOldNodes() (old []string, unsure bool) {
+// below state.BaseFeature. It adds to mayRun the nodes that have neither answered nor look stopped. Only
+// an answer removes one, because the probes of a busy node fail in many ways. It blocks as long as one dial.
+func (c *core) findOldNodes(mayRun map[string]bool) (old []string) {
 	type node struct {
 		member *statepb.Member
 		addr   string // "" for a member's present address
@@ -123,12 +125,14 @@ func (c *core) findOldNodes() (old []string, unsure bool) {
 	for _, n := range nodes {
 		_, unresolved := errors.AsType[*net.DNSError](n.err)
 		switch {
+		case n.err == nil:
+			delete(mayRun, n.member.GetName())
 		case errors.Is(n.err, link.ErrOldRelease):
 			old = append(old, n.member.GetName())
-		case unresolved, errors.Is(n.err, link.ErrStalled), errors.Is(n.err, io.ErrUnexpectedEOF):
-			unsure = true
+		case unresolved, errors.Is(n.err, link.ErrStalled), errors.Is(n.err, io.ErrUnexpectedEOF), sockerr.Reset(n.err):
+			mayRun[n.member.GetName()] = true
 		}
 	}
 	slices.Sort(old)
-	return slices.Compact(old), unsure
+	return slices.Compact(old)
 }
