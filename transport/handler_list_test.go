@@ -16,7 +16,7 @@ func TestHandlerListIsWholeByDefault(t *testing.T) {
 		h.Unhandle("a")
 
 		for changes, want := range map[string]string{
-			"":  `{"revision":4,"priorities":{"b":50,"kith.handlers":50,"kith.info":50,"kith.ping":50}}`,
+			"":  `{"revision":4,"priorities":{"b":50,"kith.handlers":50,"kith.info":50,"kith.ping":50,"kith.subscribed":50}}`,
 			"1": `{"revision":4,"priorities":{"b":50},"since":2,"removed":["a"]}`,
 		} {
 			reply, err := h.Request(t.Context(), "alpha", subjectHandlers, []byte("2"), WithHeader(Header{changesHeader: changes}))

@@ -239,7 +239,7 @@ func TestManySubjects(t *testing.T) {
 	if err == nil {
 		err = json.Unmarshal(reply.Body, &info)
 	}
-	if err != nil || len(info.Subjects) != many+3 {
+	if err != nil || len(info.Subjects) != many+4 {
 		t.Errorf("info lists %d subjects, %v", len(info.Subjects), err)
 	}
 	if n := len(alpha.Peers()); n != 1 {
