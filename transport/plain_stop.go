@@ -21,20 +21,25 @@ const (
 // finishRouting closes the router, and waits for its calls and for the clients to take their replies.
 //
 // Requests are refused while the last calls finish, so that time must be short. Whatever is slow
-// therefore comes first, while the router is still open: clients with unread replies, and slow
-// functions. That part gets half of the time.
+// therefore comes first, while the router is still open: clients with unread replies, for half of
+// the time at most, and then slow functions.
 func (m *Messenger) finishRouting(ctx context.Context) {
-	open, cancel := firstHalf(ctx, time.Hour)
+	reading, cancel := firstHalf(ctx, time.Hour)
 	defer cancel()
 
 	unread := map[*peerConn]int{}
 	for _, c := range m.clientConns() {
 		unread[c] = c.conn.Backlog()
 	}
-	behind := m.flush(open, func(c *peerConn) bool { return c.isFromClient() && c.unflushed.isRecent(c) })
+	behind := m.flush(reading, func(c *peerConn) bool { return c.isFromClient() && c.unflushed.isRecent(c) })
 	stalled := slices.DeleteFunc(behind, func(c *peerConn) bool { return c.conn.Backlog() < unread[c] })
 
-	m.finishSlowCalls(open)
+	slow := ctx
+	if deadline, ok := ctx.Deadline(); ok {
+		slow, cancel = context.WithDeadline(ctx, deadline.Add(-quickCall))
+		defer cancel()
+	}
+	m.finishSlowCalls(slow)
 
 	m.router.close(statusClosing, refuseRequests)
 	m.awaitCalls(ctx, []*service{m.router}, m.drain.lingers.Load())

@@ -44,7 +44,7 @@ func TestStoppingNodeRoutes(t *testing.T) {
 				ctx := sim.WithTimeout(t, time.Hour)
 				sim.NoError(c.Node("charlie").Group("db").Join(ctx))
 				sim.Must(t, c.Node(owner).Handle("slow", replyWith(func(transport.Message) []byte {
-					time.Sleep(2 * time.Second)
+					time.Sleep(kith.DefaultDrainTimeout * 2 / 3)
 					return nil
 				})))
 

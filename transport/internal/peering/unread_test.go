@@ -30,12 +30,16 @@ func TestExcessReplies(t *testing.T) {
 
 		for range 10 {
 			time.Sleep(stallTime / 2)
+			e.pulse(false, false)
 			e.Done(e.Next())
 		}
 		if err := e.Cause(); err != nil {
 			t.Fatalf("a client that reads slowly is disconnected: %v", err)
 		}
-		time.Sleep(2 * stallTime)
+		for range 2 {
+			e.pulse(false, false)
+			time.Sleep(stallTime)
+		}
 		if err := e.Cause(); !errors.Is(err, errUnread) {
 			t.Errorf("the connection of a stalled client has ended with %v", err)
 		}
