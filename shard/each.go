@@ -56,6 +56,7 @@ type Node interface {
 // If all keys of a node fail, some of them are tried on other nodes. If they run well there, the
 // node hands over all its keys. It tries one of them again now and then, and is not ready while that
 // key fails. A key that fails everywhere, or a fault that all nodes share, makes no node unready.
+// A call that lasts three minutes counts as running well, so give your connections a timeout.
 //
 // If a key keeps changing within a second of the start of its call, as when fn writes its own key,
 // the next calls wait up to two seconds, and the node's status has a warning. Calls also start a few

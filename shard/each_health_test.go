@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -153,6 +154,65 @@ func TestKeysLeaveBrokenWorker(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Behind a firewall that drops packets, Linux gives up a connection after a little over two minutes.
+func TestKeysLeaveWorkerThatCannotConnect(t *testing.T) {
+	long.Test(t)
+	withPollers(t, func(t *testing.T, p *pollers) {
+		p.failAfter = 135 * time.Second
+		p.failIf(func(node, _ string) bool { return node == "charlie" })
+		p.startAll()
+		p.add(numbered(30)...)
+
+		time.Sleep(7 * p.failAfter)
+		if n, err := p.runningOn("alpha", "bravo"), p.Node("charlie").CheckReady(t.Context()); n != 30 || err == nil {
+			t.Errorf("%d of 30 keys run, and the readiness of the broken node is %v", n, err)
+		}
+	})
+}
+
+func TestKeysReachOnlyGoodWorker(t *testing.T) {
+	for _, good := range []string{"alpha", "bravo"} {
+		for _, keys := range []int{1, 30} {
+			t.Run(fmt.Sprint(keys, " to ", good), func(t *testing.T) {
+				withPollers(t, func(t *testing.T, p *pollers) {
+					p.failIf(func(node, _ string) bool { return node != good })
+					p.startAll()
+					p.add(p.keyOf(ownedBy(p.status(), "charlie")[0]))
+					p.add(numbered(keys)[1:]...)
+
+					time.Sleep(time.Minute)
+					p.Await("all keys run", func() bool { return p.runningOn(good) == keys })
+					if err := p.Node(good).CheckReady(t.Context()); err != nil {
+						t.Error(err)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A feed that is down, up and down again can fail just when its first worker has it.
+func TestKeyThatFailsAgainMakesNoNodeUnready(t *testing.T) {
+	withPollers(t, func(t *testing.T, p *pollers) {
+		p.startAll()
+		var moved, returned atomic.Bool
+		p.failIf(func(node, _ string) bool {
+			if node != "charlie" {
+				moved.Store(true)
+			} else if moved.Load() {
+				returned.Store(true)
+			}
+			return !moved.Load() || returned.Load()
+		})
+		p.add(p.keyOf(ownedBy(p.status(), "charlie")[0]))
+
+		p.stayReady(time.Minute)
+		if !returned.Load() {
+			t.Error("the key was not tried again on its first worker")
+		}
+	})
 }
 
 func TestDeadKeyMakesNoNodeUnready(t *testing.T) {

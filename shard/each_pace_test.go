@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestEachPacesKeyThatWritesItself(t *testing.T) {
@@ -53,6 +54,36 @@ func TestEachPacesKeyThatWritesItself(t *testing.T) {
 		if time.Sleep(100 * time.Millisecond); calls.Load() != before+2 || reported() {
 			t.Errorf("the pauses have not ended; the findings are %v", node.Status().Findings)
 		}
+	})
+}
+
+func TestEachPacesKeysThatWriteEachOther(t *testing.T) {
+	withService(t, 1, 256, func(t *testing.T, s *service) {
+		node := s.Node("alpha")
+		keys := kv.Typed[int64](node.KV(), "feeds/", nil)
+		other := map[string]string{"ping": "pong", "pong": "ping"}
+		var calls atomic.Int64
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		stopped := make(chan error, 1)
+		go func() {
+			stopped <- shard.Each(ctx, node, setName, keys, func(ctx context.Context, key string, _ int64) error {
+				time.Sleep(time.Millisecond)
+				_, err := keys.Set(ctx, other[key], calls.Add(1))
+				return err
+			})
+		}()
+		time.Sleep(5 * time.Second)
+
+		if _, err := keys.Set(t.Context(), "ping", 0); err != nil {
+			t.Fatal(err)
+		}
+		if time.Sleep(10 * time.Second); calls.Load() < 10 || calls.Load() > 25 {
+			t.Errorf("%d calls in 10 s", calls.Load())
+		}
+
+		stop()
+		sim.TakesAtMost(t, 500*time.Millisecond, "a stop during the pause", func() { <-stopped })
 	})
 }
 

@@ -11,8 +11,9 @@ import (
 
 const (
 	// MinKeyProof is the least time that a call must last for its key to run well. A call that fails
-	// after more than MaxKeyFailure says nothing against its worker.
-	MinKeyProof, MaxKeyFailure = 5 * time.Second, 2 * time.Minute
+	// after more than MaxKeyFailure says nothing against its worker. That time is longer than the
+	// 135 s for which Linux may try to connect to a host that does not answer.
+	MinKeyProof, MaxKeyFailure = 5 * time.Second, 3 * time.Minute
 
 	// maxSamples is how many keys a worker compares at a time.
 	maxSamples = 8
@@ -57,6 +58,9 @@ func (f *KeyFailure) proof() time.Duration {
 	return max(2*f.Took, MinKeyProof).Round(time.Second)
 }
 
+// persists reports whether the key has kept failing for as long as a proof takes. One failure never has.
+func (f *KeyFailure) persists() bool { return f.Began.Add(f.Took).Sub(f.First) >= f.proof() }
+
 // KeyFacts are what a worker of Each knows when it applies the rules.
 type KeyFacts struct {
 	Now    time.Time
@@ -97,6 +101,7 @@ type comparison struct {
 	trial   *sample   // the sample that the worker tries again, or nil
 	due     time.Time // when the trial ends at the latest; without a trial, when the next one begins
 	failed  int       // the number of failed trials
+	guilty  bool      // a sample has run well on another worker after a failed trial
 }
 
 // sample is a key that has failed on this worker.
@@ -105,6 +110,7 @@ type sample struct {
 	index  int
 	passes bool      // the key runs well on another worker now
 	seen   time.Time // when the sample was chosen, last passed, or was last on trial
+	tried  time.Time // when the sample was last on trial; answers from before that no longer count
 }
 
 // IsComparing reports whether the verdict can change with time alone, even if the worker has no key.
@@ -142,7 +148,7 @@ func (h *KeyHistory) Judge(f KeyFacts) (v KeyVerdict) {
 		v.Report = h.report(f)
 
 		// As in History.Judge, a worker that has never worked may run a broken release.
-		v.Unready = c.failed > 0 && !(f.Worked && f.mostFail())
+		v.Unready = c.guilty && !(f.Worked && f.mostFail())
 	}
 	return v
 }
@@ -209,7 +215,7 @@ func (h *KeyHistory) addSamples(c *comparison, f KeyFacts) bool {
 		case len(c.samples) == maxSamples:
 			return true
 		case k.Failure == nil || excused || k.Failure.Began.Before(h.fitSince):
-		case !c.outdone && f.Now.Sub(k.Failure.First) < k.Failure.proof():
+		case !c.outdone && !k.Failure.persists():
 		case !slices.ContainsFunc(c.samples, func(s *sample) bool { return s.ID == id }):
 			c.samples = append(c.samples, &sample{KeySample: record.KeySample{ID: id, Proof: k.Failure.proof()}, index: k.Index, seen: f.Now})
 			c.err = k.Failure.Err
@@ -220,16 +226,25 @@ func (h *KeyHistory) addSamples(c *comparison, f KeyFacts) bool {
 
 // readAnswers drops the samples that fail on another worker too, or that no worker runs well any
 // longer. The comparison ends with its last sample.
+//
+// A worker whose own keys all fail may be broken too, and passes the sample on. So its answer counts
+// only when no worker is left to try.
 func (h *KeyHistory) readAnswers(f KeyFacts) {
-	c := h.comparison
+	c, noneLeft := h.comparison, !slices.ContainsFunc(f.Others, Peer.takesKeys)
 	c.samples = slices.DeleteFunc(c.samples, func(s *sample) bool {
-		s.passes = slices.ContainsFunc(f.Others, func(w Peer) bool { return slices.Contains(w.Passed, s.ID) })
+		if s == c.trial {
+			s.tried = f.Now
+		}
+		s.passes = f.Now.Sub(s.tried) >= s.Proof &&
+			slices.ContainsFunc(f.Others, func(w Peer) bool { return slices.Contains(w.Passed, s.ID) })
 		if s.passes || s == c.trial {
-			s.seen = f.Now
+			s.seen, c.guilty = f.Now, c.guilty || s.passes && c.failed > 0
 			return false
 		}
 
-		rejected := slices.ContainsFunc(f.Others, func(w Peer) bool { return slices.Contains(w.Rejected, s.ID) })
+		rejected := slices.ContainsFunc(f.Others, func(w Peer) bool {
+			return (noneLeft || !w.KeysFail) && slices.Contains(w.Rejected, s.ID)
+		})
 		expired := f.Now.Sub(s.seen) > samplePatience+s.Proof
 		if rejected || expired && !c.outdone {
 			if h.excused == nil {
