@@ -73,7 +73,24 @@ func TestReplicaLogsLimitOfStop(t *testing.T) {
 				r.Accept(untilStop)
 				test.setUp(r)
 			}))
+			time.Sleep(time.Second)
 			c.wantLogLine("started", "stop_limit="+want)
 		})
 	}
+}
+
+func TestLaterSetRaisesLimitOfStop(t *testing.T) {
+	virtual(t, 1, func(t *testing.T, c *cluster) {
+		c.start("alpha", replica.Config{}, with(func(r *replica.Replica) {
+			r.Accept(untilStop)
+			r.Go(func(ctx context.Context) error {
+				time.Sleep(time.Second)
+				return r.Node().Shards("tenants", 1, shard.DrainTimeout(time.Minute)).Run(ctx, func(context.Context, *shard.Shard) error { return nil })
+			})
+		}))
+
+		time.Sleep(2 * time.Second)
+		c.wantLogLine("started", "stop_limit=35s")
+		c.wantLogLine("raised", "stop_limit=1m39s")
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -67,13 +68,17 @@ func (m *Manager) Set(name string, count int, options ...Option) *Set {
 	s.invalid = cmp.Or(checkName(name), checkCount(count), s.invalid)
 	for longest := m.longestDrain.Load(); s.invalid == nil && int64(s.drainTimeout) > longest; longest = m.longestDrain.Load() {
 		m.longestDrain.CompareAndSwap(longest, int64(s.drainTimeout))
+		wakeup.Signal(m.longerDrain)
 	}
 	return s
 }
 
 // DrainTimeout returns the longest [DrainTimeout] of the sets that this node has opened, 0 if there is
-// none. Package replica logs it as part of the time that a stop can take.
-func (m *Manager) DrainTimeout() time.Duration { return time.Duration(m.longestDrain.Load()) }
+// none. The channel, which is for one reader, has a value when that time may have grown. Package
+// replica logs the time as part of the limit of a stop.
+func (m *Manager) DrainTimeout() (longest time.Duration, grown <-chan struct{}) {
+	return time.Duration(m.longestDrain.Load()), m.longerDrain
+}
 
 // ClientSet is like Set, but for a client of this node. queues is the client's manager of slots.
 // Applications call Client.Shards.
