@@ -15,6 +15,10 @@ import (
 // context to end.
 const maxHeadStart = 2 * time.Second
 
+// headStartOvertime replaces maxHeadStart once the context of Leave has ended. drainWork adds the time
+// that the wait has used to finishOvertime and workOvertime.
+const headStartOvertime = 250 * time.Millisecond
+
 // workDrain is the part of Leave that waits for the program. Three kinds of work stop, in this
 // order: handlers of requests, the functions that Group.Lead runs, and the holders of locks and of
 // positions in groups. Each kind may depend on the kinds after it.
