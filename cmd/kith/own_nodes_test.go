@@ -87,6 +87,25 @@ func TestCommandsChooseByName(t *testing.T) {
 	m.kith("status").want(t, exitOK, "staging")
 }
 
+// Scripts wait for "kith status" after a restart, and must not take the old process for the new one.
+func TestStatusOfStoppingNode(t *testing.T) {
+	m := newOwnMachine(t)
+	shop := m.start(kith.Config{Name: "shop"})
+	api := m.serve(shop, httpapi.Config{})
+	m.kith("status").want(t, exitOK, "shop")
+
+	shop.Duties().ReportStop(func() []string { return []string{"a deploy"} })
+	if err := api.Drain(); err != nil {
+		t.Fatal(err)
+	}
+	m.kith("status").want(t, exitUnhealthy, "shop is stopping", "a deploy")
+	m.kith("status", "--json").want(t, exitUnhealthy, `"stopping"`)
+
+	m.serve(m.start(kith.Config{Name: "mail"}), httpapi.Config{})
+	m.kith("status").want(t, exitOK, "mail")
+	m.kith("status", "--node", "shop").want(t, exitUnhealthy, "shop is stopping")
+}
+
 // An observer has neither a peers file nor a state directory to show which cluster it belongs to.
 func TestCommandsAskOneOfAFleet(t *testing.T) {
 	long.Test(t)
