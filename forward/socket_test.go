@@ -72,6 +72,26 @@ func TestMoveLetsSocketFinish(t *testing.T) {
 	}
 }
 
+func TestDrainLetsSocketFinish(t *testing.T) {
+	forBothDuties(t, func(t *testing.T, s *site) {
+		s.listen(entries...)
+		s.serve("alpha", workOnSocket)
+		s.serve("bravo", echo("bravo"))
+		conn := s.dial("charlie", "GET /work HTTP/1.1\r\nHost: site\r\n\r\n")
+		time.Sleep(time.Second)
+		io.WriteString(conn, "17\n")
+
+		if err := s.Node("bravo").Drain(t.Context(), "alpha"); err != nil {
+			t.Fatal(err)
+		}
+		conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		if got, err := io.ReadAll(conn); err != nil || !strings.HasSuffix(string(got), "saved 17\n") {
+			t.Errorf("got %q, %v", got, err)
+		}
+		s.expect("charlie", "/", "200 bravo body")
+	})
+}
+
 func TestStoppingEntryLetsSocketFinish(t *testing.T) {
 	withSite(t, false, func(t *testing.T, s *site) {
 		s.listen(entries...)
