@@ -173,6 +173,7 @@ func TestKeysLeaveWorkerThatCannotConnect(t *testing.T) {
 }
 
 func TestKeysReachOnlyGoodWorker(t *testing.T) {
+	long.Test(t)
 	for _, good := range []string{"alpha", "bravo"} {
 		for _, keys := range []int{1, 30} {
 			t.Run(fmt.Sprint(keys, " to ", good), func(t *testing.T) {
@@ -195,6 +196,7 @@ func TestKeysReachOnlyGoodWorker(t *testing.T) {
 
 // A feed that is down, up and down again can fail just when its first worker has it.
 func TestKeyThatFailsAgainMakesNoNodeUnready(t *testing.T) {
+	long.Test(t)
 	withPollers(t, func(t *testing.T, p *pollers) {
 		p.startAll()
 		var moved, returned atomic.Bool
