@@ -144,9 +144,10 @@ const appendOp = "append to journal"
 // events that are stored. It does not ask the cluster; after the shard is lost, the state is old.
 //
 // Read does not wait for a write in flight. fn then gets a copy of the last stored state, which the
-// journal keeps from the first such read on. The exception is a State with a field that has the tag
-// `json:"-"`, or one that is decoded after every write (see [OpenJournal]). Then Read blocks until the
-// write has ended.
+// journal keeps from the first such read on. Read blocks until the write has ended in two cases:
+//   - State has a field with the tag `json:"-"`, or a part with its own methods for JSON or text.
+//     Types such as time.Time, big.Int and netip.Addr do not count.
+//   - Append has returned an unknown outcome for an event of that write.
 //
 // Several calls of fn can run at a time. Keep fn short, because events and later reads may wait for
 // it. fn must not change the state, retain its maps, slices or pointers, or call the journal.

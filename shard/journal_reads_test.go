@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
@@ -51,6 +53,28 @@ func TestReadDoesNotWaitForWrite(t *testing.T) {
 			stored = append(stored, note)
 			wantNotes(t, j, stored...)
 		}
+	})
+}
+
+// TestReadAfterUnknownOutcomeWaitsForWrite: a caller that missed its event would append it again.
+func TestReadAfterUnknownOutcomeWaitsForWrite(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		held := s.hold("alpha")
+		held.delayWrites()
+		j := held.open()
+
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if err := j.Append(ctx, "a"); kith.OutcomeOf(err) != kith.Unknown {
+			t.Fatalf("got %v, want an unknown outcome", err)
+		}
+		wantNotes(t, j, "a")
+
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		writer.Go(func() { appendNotes(t, j, "b") })
+		synctest.Wait()
+		wantNotes(t, j, "a") // the next write delays no read
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/base/fair"
@@ -31,6 +32,10 @@ type Journal[State, Event any] struct {
 	gate  gate
 	state *State
 	view  *view[State] // may be nil
+
+	// inDoubt means that a caller has stopped waiting for the current batch. It may read the state to
+	// learn the outcome, so readers wait. The flag changes only under mu.
+	inDoubt atomic.Bool
 
 	mu      sync.Mutex // guards the next three fields
 	queue   []*pending[Event]
@@ -146,7 +151,7 @@ func (j *Journal[State, Event]) Read(fn func(*State)) { j.read(context.Backgroun
 // read is Read that returns false, without calling fn, if ctx ends while it waits.
 func (j *Journal[State, Event]) read(ctx context.Context, fn func(*State)) bool {
 	if !j.gate.tryEnter() {
-		if j.view.read(ctx, fn) {
+		if !j.inDoubt.Load() && j.view.read(ctx, fn) {
 			return true
 		}
 		if !j.gate.enter(ctx) {
@@ -249,6 +254,8 @@ func (j *Journal[State, Event]) withdraw(p *pending[Event]) bool {
 	i := slices.Index(j.queue, p)
 	if i >= 0 {
 		j.queue = slices.Delete(j.queue, i, i+1)
+	} else if len(p.done) == 0 {
+		j.inDoubt.Store(true)
 	}
 	return i >= 0
 }

@@ -74,6 +74,7 @@ func (j *Journal[State, Event]) take() []*pending[Event] {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
+	j.inDoubt.Store(false)
 	if len(j.queue) == 0 {
 		j.queue, j.writing = nil, false
 		return nil
