@@ -63,6 +63,11 @@ func (q *Queue[T]) Worker(slots int, fn func(ctx context.Context, job *Job[T]) e
 		job := &Job[T]{ID: r.job.ID, Args: args, Attempt: r.attempt(), Token: r.token, Txn: kv.Txn(), fence: r.fence()}
 		err = fn(ctx, job)
 		r.txn = job.Txn
+
+		// The methods of an error are user code too, so call them here, where a panic is recovered.
+		if err != nil && !errors.Is(err, ErrGiveUp) {
+			return errors.New(err.Error())
+		}
 		return err
 	}
 	return w

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,8 @@ const (
 	// maxPlanned limits the jobs of one round, and maxChanges the changes of one read.
 	maxPlanned = 1024
 	maxChanges = 1024
+	// recountPause is the time between two checks of the queue's counter. Each visits all jobs.
+	recountPause = time.Minute
 )
 
 // leader assigns the jobs of a queue, and takes them back from workers that are gone. It works in
@@ -44,12 +47,14 @@ func (q *queue) lead(ctx context.Context) error {
 	l := &leader{queue: q, held: kv.IfHeld(group.MemberOf(ctx)), planLimit: maxPlanned}
 	changed, unsubscribe := q.node.Sys().Subscribe(string(q.Keys))
 	defer unsubscribe()
-	if err := l.begin(ctx); err != nil {
+	if err := cmp.Or(l.rebuild(), l.correct(ctx)); err != nil {
 		return err
 	}
 
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	recount := time.NewTicker(recountPause)
+	defer recount.Stop()
 	var drainChanged <-chan struct{}
 	for {
 		select {
@@ -59,6 +64,10 @@ func (q *queue) lead(ctx context.Context) error {
 			}
 		case <-drainChanged:
 		case <-timer.C:
+		case <-recount.C:
+			if err := l.correct(ctx); err != nil {
+				return err
+			}
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -83,10 +92,10 @@ func (q *queue) lead(ctx context.Context) error {
 	}
 }
 
-// begin builds the board, stores the settings for callers that do not know them, and corrects the
-// counter.
-func (l *leader) begin(ctx context.Context) error {
-	keys, err := l.rebuild()
+// correct stores the settings for callers that do not know them, and corrects the counter. It writes
+// nothing if both are right.
+func (l *leader) correct(ctx context.Context) error {
+	keys, err := jobstore.Freeze(l.node.Sys())
 	if err != nil {
 		return err
 	}
@@ -104,11 +113,11 @@ func (l *leader) begin(ctx context.Context) error {
 	return err
 }
 
-// rebuild replaces the board, and returns the keys from which it was built.
-func (l *leader) rebuild() (jobstore.Reader, error) {
+// rebuild replaces the board.
+func (l *leader) rebuild() error {
 	keys, err := jobstore.Freeze(l.node.Sys())
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	l.board, l.seen = newBoard(), keys.Revision
@@ -117,7 +126,7 @@ func (l *leader) rebuild() (jobstore.Reader, error) {
 			l.apply(strings.Clone(item.Key[len(l.Keys):]), &item)
 		}
 	}
-	return keys, nil
+	return nil
 }
 
 // catchUp applies the changes that this node has.
@@ -135,8 +144,7 @@ func (l *leader) catchUp() error {
 			return err
 		}
 		if lost != nil {
-			_, err = l.rebuild()
-			return err
+			return l.rebuild()
 		}
 		for _, c := range changes {
 			l.apply(c.Name[len(l.Keys):], c.Item)

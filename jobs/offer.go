@@ -19,6 +19,7 @@ import (
 const (
 	defaultLease = time.Minute
 	defaultWait  = 5 * time.Second
+	minWait      = time.Second // an assignment takes two commits, even if a job is waiting
 	maxWait      = time.Minute
 	// maxTakers limits the calls of take that wait on one node.
 	maxTakers = 4096
@@ -39,13 +40,14 @@ const (
 //	NAME.finish  {"lease": "…", "error": "why", "give_up": false}
 //	             → {"held": true}
 //
-// Only args and lease are required; take shows its defaults, and waits a minute at most. A finish
-// without an error is a success. held is false if the job was canceled, has already finished, or has
-// lost its lease. The errors of add have the codes "exists", "full" and "bad request".
+// Only args and lease are required. take shows its defaults, which 0 also selects, and waits from a
+// second to a minute for a job. A finish without an error is a success. held is false if the job was
+// canceled, has already finished, or has lost its lease. The errors of add have the codes "exists",
+// "full" and "bad request".
 //
-// The job is yours until the lease has passed since take replied, or since you sent a renew whose
-// reply was true. Stop working then, because another worker may get the job. A lease does not depend
-// on a node, so you can renew and finish through any node, also after a deploy.
+// The job is yours until the lease has passed since you sent the take, or a renew whose reply was true.
+// Stop working then, because another worker may get the job. A lease does not depend on a node, so you
+// can renew and finish through any node, also after a deploy.
 func (q *Queue[T]) Offer() *Worker {
 	w := newWorker(q.base, 0)
 	o := offer{q.base, w.stopping, func(args []byte) error {
@@ -178,7 +180,8 @@ func (o offer) take(ctx context.Context, r takeRequest) (*takeReply, error) {
 	if err := cmp.Or(leaseErr, waitErr); err != nil {
 		return nil, err
 	}
-	lease, wait = max(cmp.Or(lease, defaultLease), time.Millisecond), min(cmp.Or(wait, defaultWait), maxWait)
+	lease = max(cmp.Or(lease, defaultLease), time.Millisecond)
+	wait = min(max(cmp.Or(wait, defaultWait), minWait), maxWait)
 
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

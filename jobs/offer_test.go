@@ -119,3 +119,14 @@ func TestOfferRefusesBadRequests(t *testing.T) {
 		}
 	})
 }
+
+// A worker that polls gets a job, although an assignment takes longer than its wait.
+func TestTakeWithShortWait(t *testing.T) {
+	runOffers(t, func(t *testing.T, c *cluster) {
+		id := c.add(1)
+		time.Sleep(5 * time.Second)
+		if got := c.call("take", `{"wait_seconds": 0.0001}`); got.ID != id {
+			t.Errorf("took %+v", got)
+		}
+	})
+}

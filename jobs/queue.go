@@ -20,7 +20,11 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-const defaultFailures = 20
+const (
+	defaultFailures = 20
+	// maxRemember leaves room in a time.Duration for the counters that outlast the outcomes.
+	maxRemember = 100 * 365 * 24 * time.Hour
+)
 
 // Errors of this package. Calls also return the errors of package kv, and kith.OutcomeOf reports
 // whether a call took effect.
@@ -88,7 +92,7 @@ type queue struct {
 // nothing. A name has up to 100 bytes, and no slash. If the name or an option is invalid, all calls
 // fail with kv.ErrInvalid or kv.ErrTooLarge.
 func New[T any](node Node, name string, o Options) *Queue[T] {
-	settings := jobstore.Settings{MaxBytes: o.MaxBytes, RememberMs: o.Remember.Milliseconds()}
+	settings := jobstore.Settings{MaxBytes: o.MaxBytes, RememberMs: min(o.Remember, maxRemember).Milliseconds()}
 	if o.Remember > 0 {
 		settings.RememberMs = max(settings.RememberMs, 1)
 	}
@@ -142,7 +146,8 @@ func (q *Queue[T]) Add(ctx context.Context, args T, options ...Option) (id strin
 //
 // If the [ID] exists, a condition fails, so your own writes do not happen twice either. If the queue
 // is full, AddTo returns [ErrFull]. If it fills up afterwards, Commit returns a *kv.BoundError for the
-// key kith/jobs/NAME/bytes.
+// key kith/jobs/NAME/bytes. If one transaction adds an ID twice, the result is one job, with the later
+// arguments.
 func (q *Queue[T]) AddTo(txn *kv.Transaction, args T, options ...Option) (id string, err error) {
 	a, err := q.newAddition(args, options)
 	if err != nil {

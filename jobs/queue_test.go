@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -126,6 +128,7 @@ func TestFailures(t *testing.T) {
 	}{
 		{"no luck", 3, func(*job) error { return errors.New("no luck") }},
 		{"panic: oops", 3, func(*job) error { panic("oops") }},
+		{"nil pointer", 3, func(*job) error { return (*fs.PathError)(nil) }},
 		{"no such user", 1, func(*job) error { return fmt.Errorf("no such user: %w", jobs.ErrGiveUp) }},
 		{"does not hold", 3, func(j *job) error { j.Txn.If(kv.IfExists().Of("nothing")); return nil }},
 		{"out of bounds", 3, func(j *job) error { j.Txn.Then(kv.OpAdd("stock", -1, kv.AtLeast(0))); return nil }},
@@ -344,6 +347,58 @@ func TestUnknownField(t *testing.T) {
 		}
 		if err := c.queue().Wait(ctx, last); err != nil || !slices.Equal(ran.list(), slices.Repeat([]string{"eu1"}, 4)) {
 			t.Errorf("the runs were %v: %v", ran.list(), err)
+		}
+	})
+}
+
+func TestRememberForever(t *testing.T) {
+	setup{nodes: 1, slots: 1, options: jobs.Options{Remember: math.MaxInt64}, work: func(context.Context, *kith.Node, *job) error {
+		return nil
+	}}.run(t, func(t *testing.T, c *cluster) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := c.queue().Wait(ctx, c.add(1, jobs.ID("x"))); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// Both a repeated ID in one transaction and a key that an operator deletes leave the counter too high.
+func TestLeaderCorrectsCounter(t *testing.T) {
+	setup{nodes: 1, slots: 1, work: func(context.Context, *kith.Node, *job) error { return nil }}.run(t, func(t *testing.T, c *cluster) {
+		time.Sleep(time.Second) // until the queue has a leader
+		txn := kv.Txn().Then(kv.OpDelete("kith/jobs/q/job/" + c.add(1, jobs.Delay(time.Hour))))
+		for range 2 {
+			c.queue().AddTo(txn, 1, jobs.ID("x"))
+		}
+		if _, err := c.Node("alpha").KV().Commit(t.Context(), txn); err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(61 * time.Second)
+		if counter, _ := c.Node("alpha").KV().Get(t.Context(), "kith/jobs/q/bytes"); string(counter.Value) != "0" {
+			t.Errorf("an empty queue counts %s bytes of jobs", counter.Value)
+		}
+	})
+}
+
+func TestIDsMayLookLikeKeys(t *testing.T) {
+	ids := []string{"a", "a/", "a/b", "/", "..", "../bytes", "info", "alive", "run/a", "%2F ?#", "ü\U0010ffff", strings.Repeat("/", 256)}
+	var ran record[string]
+	setup{nodes: 1, slots: 20, work: func(ctx context.Context, _ *kith.Node, j *job) error {
+		ran.add(j.ID)
+		return sleep(ctx, time.Second)
+	}}.run(t, func(t *testing.T, c *cluster) {
+		for _, id := range ids {
+			c.add(1, jobs.ID(id), jobs.Limit(id, 1))
+		}
+		for _, id := range ids {
+			if err := c.queue().Wait(t.Context(), id); err != nil {
+				t.Error(err)
+			}
+		}
+		if got := ran.list(); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(ids))) {
+			t.Errorf("the runs were %q", got)
 		}
 	})
 }

@@ -85,7 +85,7 @@ type verdict struct {
 // judge returns the verdict on a job whose run has ended with this error.
 func judge(h jobstore.Header, result error, maxFailures int) verdict {
 	pauses := retry.Backoff{Min: time.Second, Max: time.Hour}
-	h.Error = fmt.Sprint(result) // survives a nil pointer
+	h.Error = fmt.Sprint(result)
 
 	if unknown, ok := result.(*unknownFieldError); ok {
 		h.Refused = strings.TrimSpace(h.Refused + " " + unknown.argsType)

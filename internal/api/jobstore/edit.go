@@ -146,7 +146,7 @@ func (e *Edit) Commit(ctx context.Context) (kv.TxnResult, error) {
 }
 
 // Miscount returns by how much the counter of a queue is too low. That is 0, unless keys of the
-// queue were changed by hand.
+// queue were changed by hand, or one transaction has added an ID twice.
 func (k Keys) Miscount(r Reader) int64 {
 	var sum int64
 	for _, prefix := range []string{k.Job(""), k.Aside("")} {
