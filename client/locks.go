@@ -47,7 +47,7 @@ type JoinOptions struct {
 	Preempt time.Duration
 	// GiveWay, if not 0, is the number of leaders, and makes the member follow a drain of its agent as
 	// Group.Lead does. When it must give way, its context or Join ends with [ErrRevoked]: leave, and join
-	// again. It has no effect if the client has several addresses.
+	// again. With several addresses, its agent is the one that has opened the session.
 	GiveWay int
 }
 
@@ -172,7 +172,7 @@ func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member
 	if o.Preempt != 0 {
 		r.query.Set("preempt", o.Preempt.String())
 	}
-	if o.GiveWay != 0 && len(s.c.agents) == 1 {
+	if o.GiveWay != 0 {
 		r.header = http.Header{httpwire.GiveWayHeader: {strconv.Itoa(o.GiveWay)}}
 	}
 

@@ -48,7 +48,7 @@ keeps failing causes no flapping. Both flags need the address of only one agent,
 member's own.
 
 While its agent drains (see kith drain), the member stops for a member on another machine,
-and joins again behind it. That, too, needs the address of only one agent.
+and joins again behind it. Of several agents, it follows the first that answers.
 
 --start is a shell command. It runs when this member becomes one of the first, and again
 whenever its rank or the leader has changed, one run at a time. --stop runs when the

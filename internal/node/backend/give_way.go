@@ -11,8 +11,8 @@ import (
 )
 
 // WatchMember is [Queue.Watch] for the holder of the member with f.Token, in a group with this many
-// leaders. When the member must give way because its agent drains, the stream shows it as revoked. That
-// changes nothing in the cluster: the holder leaves by itself.
+// leaders. When the member must give way because the agent of its session drains, the stream shows it
+// as revoked. That changes nothing in the cluster: the holder leaves by itself.
 func (q *Queue) WatchMember(ctx context.Context, f Filter, node *draining.Node, leaders int) iter.Seq2[client.Queue, error] {
 	member := draining.Member{Replica: q.replica, Node: node, Group: q.name.Name, Token: f.Token, Leaders: leaders}
 

@@ -34,8 +34,8 @@ const (
 	writeTimeout = 5 * time.Second
 	// answerTime is how long other nodes may take to publish the results of their checks.
 	answerTime = time.Second
-	// settleTime limits [Drainer.Settle].
-	settleTime = 2 * time.Second
+	// settleTime limits [Drainer.Settle]. It covers a first call of a check that hangs.
+	settleTime = failsFor + 2*time.Second
 	// maxWork limits the names of work in a report.
 	maxWork = 8
 )

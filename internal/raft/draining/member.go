@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -15,8 +16,13 @@ import (
 // drains. It then waits behind all fit members, including those without a PID.
 const Demotion = 1 << 33
 
+// waitersTime is how long the draining members that wait in a group may take to give way. One that
+// stays, as after a plain Join, keeps the leader in place: it would be the next leader, and no better.
+const waitersTime = 10 * time.Second
+
 // Member is a member of a group that gives way to fit members: its owner leaves the group, and joins
-// it again at the end.
+// it again at the end. It follows the drain of the node that owns its session, or has opened it for
+// a client. That need not be Node.
 type Member struct {
 	Replica replica.Replica
 	Node    *Node
@@ -74,20 +80,28 @@ func countFit(fit []bool) (n int) {
 	return n
 }
 
-// look returns the member's turn if its node drains or does not, and whether the member leads.
-func (g Member) look(m *state.Machine, drains bool) (_ turn, leads bool) {
+// view is what a member sees in the state.
+type view struct {
+	turn          turn
+	drains, leads bool
+}
+
+// look returns the member's view. drains reports whether the member's own node drains.
+func (g Member) look(m *state.Machine, drains func(node string) bool) view {
 	q, _ := m.Queue(statepb.QueueName_GROUP, g.Group)
 	position, found := q.Find(g.Token)
-	switch {
-	case !found:
-		return never, false
-	case !drains && q.Slots[position].Precedence >= Demotion && position >= q.Holding():
-		return now, false // it gets its PID back
-	case !drains:
-		return never, false
+	if !found {
+		return view{}
 	}
 
 	own, _ := m.SessionOwner(q.Slots[position].Session)
+	if !drains(own) {
+		if q.Slots[position].Precedence >= Demotion && position >= q.Holding() {
+			return view{turn: now} // it gets its PID back
+		}
+		return view{}
+	}
+
 	fit := make([]bool, len(q.Slots))
 	for i, s := range q.Slots {
 		node, _ := m.SessionOwner(s.Session)
@@ -95,27 +109,28 @@ func (g Member) look(m *state.Machine, drains bool) (_ turn, leads bool) {
 	}
 
 	leaders := min(g.Leaders, q.Holding())
-	return turnOf(fit, position, leaders), position < leaders
+	return view{turn: turnOf(fit, position, leaders), drains: true, leads: position < leaders}
 }
 
 // AwaitTurn blocks until the member must give way, or ctx ends, and reports whether it must. While
 // no node drains, it only waits.
 func (g Member) AwaitTurn(ctx context.Context) bool {
-	var members <-chan uint64 // nil until the node has drained
+	var members <-chan uint64 // nil until the member's node has drained
 	for {
-		status, changed := g.Node.Status()
-		if status.Active() && members == nil {
+		_, changed := g.Node.Status()
+		var v view
+		_ = g.Replica.View(func(m *state.Machine) { // without a state, the membership is about to end
+			v = g.look(m, func(node string) bool { return !IsFit(m, node) }) // the others must know before it moves
+		})
+
+		switch {
+		case v.turn == now:
+			return true
+		case v.drains && members == nil:
 			var cancel func()
 			members, cancel = replica.SubscribeName(g.Replica, g.Group)
 			defer cancel()
-		}
-
-		t := never
-		_ = g.Replica.View(func(m *state.Machine) { // without a state, the membership is about to end
-			t, _ = g.look(m, status.Active() && !IsFit(m, status.Node)) // the others must know before it moves
-		})
-		if t == now {
-			return true
+			continue
 		}
 
 		select {
@@ -128,11 +143,14 @@ func (g Member) AwaitTurn(ctx context.Context) bool {
 }
 
 // Work is the member's [Work]: a leader counts while it has yet to give way, or to stop.
-func (g Member) Work(kithtype.Drain) (names []string) {
+func (g Member) Work(d kithtype.Drain) []string {
+	var v view
 	_ = g.Replica.View(func(m *state.Machine) { // without a state, nothing leads
-		if t, leads := g.look(m, true); leads && t != never {
-			names = []string{fmt.Sprintf("the leader of group %q", g.Group)}
-		}
+		v = g.look(m, func(node string) bool { return node == d.Node })
 	})
-	return names
+
+	if v.leads && (v.turn == now || v.turn == later && time.Since(d.Since) < waitersTime) {
+		return []string{fmt.Sprintf("the leader of group %q", g.Group)}
+	}
+	return nil
 }
