@@ -232,28 +232,37 @@ func addCalls(w *workload, r *replica.Replica) {
 	})
 }
 
-// addClient serves the node's API to a client, which takes the steps of "kith run".
+// withClient serves the API of a node on a port, and calls use with a client of it.
+func (s *shop) withClient(ctx context.Context, node *kith.Node, port int, use func(*client.Client)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer cancel()
+
+	ip := s.cluster.Load().Addr(node.Name())
+	host, addr := s.cluster.Load().Network().Host(ip), netip.AddrPortFrom(ip, uint16(port)).String()
+	ln, err := host.Listen(ctx, addr)
+	if err != nil {
+		return err
+	}
+	serving.Go(func() { _ = httpapi.Serve(ctx, ln, httpapi.New(node, httpapi.Options{Token: "t"})) })
+
+	conns := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }}
+	defer conns.CloseIdleConnections()
+	c, err := client.New(addr, "t", client.WithTransport(conns))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	use(c)
+	return nil
+}
+
+// addClient adds a client of the node, which takes the steps of "kith run".
 func addClient(w *workload, r *replica.Replica, name string, o client.JoinOptions) {
 	node := r.Node()
-	r.Go(func(ctx context.Context) error {
-		ip := w.cluster.Load().Addr(node.Name())
-		host, addr := w.cluster.Load().Network().Host(ip), netip.AddrPortFrom(ip, uint16(2033+o.ByPID)).String()
-		ln, err := host.Listen(ctx, addr)
-		if err != nil {
-			return err
-		}
-		var serving sync.WaitGroup
-		defer serving.Wait()
-		serving.Go(func() { _ = httpapi.Serve(ctx, ln, httpapi.New(node, httpapi.Options{Token: "t"})) })
-
-		conns := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }}
-		defer conns.CloseIdleConnections()
-		c, err := client.New(addr, "t", client.WithTransport(conns))
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-
+	run := func(ctx context.Context, c *client.Client) {
 		for ok := true; ok; ok = wakeup.Sleep(ctx, 100*time.Millisecond) {
 			session, err := c.Session(ctx, client.SessionOptions{TTL: 5 * time.Second, Grace: time.Second})
 			if err != nil {
@@ -275,7 +284,9 @@ func addClient(w *workload, r *replica.Replica, name string, o client.JoinOption
 			_ = session.Close(closing) // otherwise it expires
 			cancel()
 		}
-		return nil
+	}
+	r.Go(func(ctx context.Context) error {
+		return w.withClient(ctx, node, 2033+o.ByPID, func(c *client.Client) { run(ctx, c) })
 	})
 }
 
@@ -284,11 +295,13 @@ type shop struct {
 	*kithtest.Cluster
 	t    *testing.T
 	work []*workload
-	sick sync.Map // the nodes whose check fails
+	sick sync.Map // the nodes whose check fails; with the value hangs, it does not return
 
 	cluster atomic.Pointer[kithtest.Cluster] // the same, for the programs
 	over    atomic.Bool                      // the nodes are being closed
 }
+
+const hangs = "hangs"
 
 // withShop starts the work on the nodes in the order of their PIDs, and calls test when it has settled.
 func withShop(t *testing.T, nodes int, kinds []kind, test func(*shop)) {
@@ -300,7 +313,10 @@ func withShop(t *testing.T, nodes int, kinds []kind, test func(*shop)) {
 	o := replicatest.Options(t, replica.Config{StopTimeout: time.Minute}, func(_ context.Context, r *replica.Replica) error {
 		time.Sleep(time.Duration(r.Node().Self().PID) * 2 * time.Second)
 		r.Node().RequireForWork("database", func() error {
-			if _, sick := s.sick.Load(r.Node().Name()); sick {
+			if fault, sick := s.sick.Load(r.Node().Name()); sick {
+				if fault == hangs {
+					<-r.Node().Context().Done()
+				}
 				return errors.New("it does not answer")
 			}
 			return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/raft/draining"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -137,20 +138,24 @@ func TestDrainEndsWithTheRemoval(t *testing.T) {
 }
 
 func TestNodeThatHasNeverPassedGetsNoWork(t *testing.T) {
-	withShop(t, 3, some("Lead by PID", "shards"), func(s *shop) {
-		s.Leave("alpha")
-		s.want(10*time.Second, "b bc")
-		s.sick.Store("alpha", true)
-		leaders, shards := s.work[0].started(), s.work[1].started()
-		s.Restart("alpha")
-		s.want(time.Minute, "b bc")
-		if s.work[0].started() != leaders || s.work[1].started() != shards {
-			t.Error("the start of a broken node has moved work")
-		}
+	for _, fault := range []string{"fails", hangs} {
+		t.Run(fault, func(t *testing.T) {
+			withShop(t, 3, some("Lead by PID", "shards"), func(s *shop) {
+				s.Leave("alpha")
+				s.want(10*time.Second, "b bc")
+				s.sick.Store("alpha", fault)
+				leaders, shards := s.work[0].started(), s.work[1].started()
+				s.Restart("alpha")
+				s.want(time.Minute, "b bc")
+				if s.work[0].started() != leaders || s.work[1].started() != shards {
+					t.Error("the start of a broken node has moved work")
+				}
 
-		s.Leave("bravo")
-		s.want(10*time.Second, "c c")
-	})
+				s.Leave("bravo")
+				s.want(10*time.Second, "c c")
+			})
+		})
+	}
 }
 
 func TestSharedFaultMovesOnlyLeaders(t *testing.T) {
@@ -277,6 +282,26 @@ func TestDrainLeavesLocksAndPlainMembersAlone(t *testing.T) {
 	})
 }
 
+// The plain member does not give way, and it would be no better as the leader.
+func TestDrainEndsAheadOfADrainingPlainMember(t *testing.T) {
+	withShop(t, 3, some("Lead"), func(s *shop) {
+		s.Leave("charlie")
+		plain, err := s.Node("bravo").Group("plain").Join(context.Background(), group.Name("plain"))
+		s.check(err)
+		s.Restart("charlie")
+		time.Sleep(20 * time.Second)
+
+		s.drain("bravo")
+		s.awaitHandOver("bravo")
+		s.drain("alpha")
+		s.awaitHandOver("alpha")
+		s.want(0, "a")
+
+		s.check(plain.Leave(context.Background()))
+		s.want(5*time.Second, "c")
+	})
+}
+
 // Checks run, but cause no write and leave no key, also after a drain has ended.
 func TestClusterWithoutDrainsDoesNoWorkForThem(t *testing.T) {
 	withShop(t, 3, some("Lead", "Lead by PID", "services"), func(s *shop) {
@@ -326,15 +351,20 @@ func TestOmittedNodeDrainsOnlyWhenItsRemovalIsDue(t *testing.T) {
 	})
 }
 
-// withSlowJob runs a function of Accept on delta, which returns that long after it was asked to.
+// withSlowJob runs a function of Accept on delta, which returns that long after it was asked to, or
+// when the test is over.
 func withSlowJob(t *testing.T, takes time.Duration, test func(*shop, *running)) {
 	virtual(t, 4, func(t *testing.T, c *cluster) {
+		over := make(chan struct{})
+		defer close(over)
+
 		cfg := replica.Config{StopTimeout: 5 * time.Minute, Linger: new(5 * time.Second)}
 		r := c.start("delta", cfg, func(_ context.Context, r *replica.Replica) error {
 			r.Accept(func(ctx context.Context, stop <-chan struct{}) error {
 				<-stop
 				select {
 				case <-time.After(takes):
+				case <-over:
 				case <-ctx.Done():
 				}
 				return nil
@@ -381,6 +411,48 @@ func TestHowLongARemovalWaits(t *testing.T) {
 				if took := time.Since(began); (took - c.want).Abs() > 1500*time.Millisecond {
 					t.Errorf("the removal has taken %v, want %v", took, c.want)
 				}
+			})
+		})
+	}
+}
+
+func TestClientWaitsForTheWorkOfARemovedNode(t *testing.T) {
+	long.Test(t)
+	type edit func(context.Context, *client.Client) (client.Peers, error)
+	echo := &peers.Peer{Name: "echo", PID: 9, IPAddr: "10.9.9.9", Port: 6000}
+	remove := func(ctx context.Context, c *client.Client) (client.Peers, error) { return c.RemovePeer(ctx, "delta") }
+	replace := func(ctx context.Context, c *client.Client) (client.Peers, error) {
+		return c.SetPeer(ctx, "delta", echo)
+	}
+	force := func(ctx context.Context, c *client.Client) (client.Peers, error) {
+		return c.ForceSetPeer(ctx, "delta", echo)
+	}
+
+	for name, c := range map[string]struct {
+		edit           edit
+		deadline, want time.Duration
+	}{
+		"a removal":              {edit: remove, want: 125 * time.Second},
+		"with a long deadline":   {edit: remove, deadline: time.Hour, want: 125 * time.Second},
+		"within its deadline":    {edit: remove, deadline: 90 * time.Second, want: 45 * time.Second},
+		"a replacement":          {edit: replace, want: 125 * time.Second},
+		"a replacement by force": {edit: force},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSlowJob(t, 2*time.Minute, func(s *shop, _ *running) {
+				s.check(s.withClient(context.Background(), s.witness(), 2033, func(agent *client.Client) {
+					ctx, cancel := context.Background(), func() {}
+					if c.deadline > 0 {
+						ctx, cancel = context.WithTimeout(ctx, c.deadline)
+					}
+					defer cancel()
+
+					began := time.Now()
+					_, err := c.edit(ctx, agent)
+					if took := time.Since(began); err != nil || (took-c.want).Abs() > 1500*time.Millisecond {
+						t.Errorf("the edit has taken %v, want %v: %v", took, c.want, err)
+					}
+				}))
 			})
 		})
 	}

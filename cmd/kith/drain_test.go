@@ -1,12 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -43,14 +45,20 @@ func TestDrainMovesTheCommandOfRun(t *testing.T) {
 	wait.Until(t, "alpha is active again", func() bool { return isActive("alpha") })
 }
 
+// The member that leads has the addresses of two agents, and follows the first.
 func TestRemovalShowsTheWorkThatItWaitsFor(t *testing.T) {
 	long.Test(t)
-	c, dir := startAgentCluster(t), t.TempDir()
-	for _, name := range []string{"alpha", "bravo"} {
-		c.kith(t, dir, []string{name}, "run", "db", "--ttl", "1m", "--name", name, "--start", "touch "+name, "--stop", "test ! -e "+name+" || sleep 4")
-		wait.Until(t, name+" has joined", func() bool { return strings.Contains(cli(t, "members", "db", "--api", c.api["charlie"]).out, name) })
-	}
-	wait.Until(t, "alpha is active", func() bool { _, err := os.Stat(filepath.Join(dir, "alpha")); return err == nil })
+	for _, edit := range [][]string{{"remove", "alpha"}, {"replace", "alpha", "delta", "--ip", "127.0.0.1", "--port", fmt.Sprint(ports.Reserve(t))}} {
+		t.Run(edit[0], func(t *testing.T) {
+			c, dir := startAgentCluster(t), t.TempDir()
+			kith := func(args ...string) result { return cli(t, append(args, "--api", c.api["charlie"])...) }
+			for _, name := range []string{"alpha", "bravo"} {
+				c.kith(t, dir, []string{name, "charlie"}, "run", "db", "--ttl", "1m", "--name", name, "--start", "touch "+name, "--stop", "test ! -e "+name+" || sleep 4")
+				wait.Until(t, name+" has joined", func() bool { return strings.Contains(kith("members", "db").out, name) })
+			}
+			wait.Until(t, "alpha is active", func() bool { _, err := os.Stat(filepath.Join(dir, "alpha")); return err == nil })
 
-	cli(t, "peers", "remove", "alpha", "--api", c.api["charlie"]).want(t, exitOK, `alpha: waiting for the leader of group "db"`)
+			kith(append([]string{"peers"}, edit...)...).want(t, exitOK, `alpha: waiting for the leader of group "db"`)
+		})
+	}
 }

@@ -227,15 +227,35 @@ func (l *localAgent) withoutLeaving(list, file *peers.Peers) *peers.Peers {
 	return list
 }
 
-// removalTimeout is the time for an edit that removes a peer, whose node first hands over its work.
-const removalTimeout = 25 * time.Second
+// editTimeout is the time for an edit that does not wait for work. With --force, the leaders and
+// holders of a removed node are still asked to stop.
+const editTimeout = 25 * time.Second
 
-// editContext returns the context for one edit of the cluster's list.
-func (l *localAgent) editContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if !l.hasLeader() { // no work moves, so the usual time is enough
-		return context.WithCancel(ctx)
+// editContext returns the context for one edit of the cluster's list, and reports whether it waits for
+// the work of the removed nodes. If so, it shows that work until done is called.
+func (l *localAgent) editContext(ctx context.Context, removed []*peers.Peer) (_ context.Context, waits bool, done func()) {
+	switch {
+	case !l.hasLeader(): // no work moves, so the usual time is enough
+		return ctx, false, func() {}
+	case l.force || len(removed) == 0:
+		ctx, cancel := context.WithTimeout(ctx, editTimeout)
+		return ctx, false, cancel
 	}
-	return context.WithTimeout(ctx, removalTimeout)
+
+	var showing sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	showing.Go(func() { l.showRemovals(ctx, l.client, namesOfPeers(removed)) })
+	return ctx, true, func() {
+		cancel()
+		showing.Wait()
+	}
+}
+
+func namesOfPeers(list []*peers.Peer) (names []string) {
+	for _, p := range list {
+		names = append(names, p.Name)
+	}
+	return names
 }
 
 // apply makes the same changes to the list of the cluster.
@@ -246,14 +266,12 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 		set = append(set, c.New)
 	}
 	for i, p := range set {
-		replaced := p.Name // or the name of a removed peer, so that one edit does both
+		var replaced []*peers.Peer // one edit adds a peer and removes another
 		if i < len(d.Added) && i < len(d.Removed) {
-			replaced = d.Removed[i].Name
+			replaced = d.Removed[i : i+1]
 		}
 		if err == nil {
-			ctx, cancel := l.editContext(ctx)
-			list, err = l.client.SetPeer(ctx, replaced, p)
-			cancel()
+			list, err = l.set(ctx, p, replaced)
 		}
 	}
 	if removed := d.Removed[min(len(d.Added), len(d.Removed)):]; err == nil && len(removed) > 0 {
@@ -268,26 +286,31 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 	return newClusterSize(list.List), nil
 }
 
+// set adds or changes a peer. It takes the place of the peer in replaced, which has at most one.
+func (l *localAgent) set(ctx context.Context, p *peers.Peer, replaced []*peers.Peer) (client.Peers, error) {
+	ctx, waits, done := l.editContext(ctx, replaced)
+	defer done()
+
+	name := p.Name
+	if len(replaced) > 0 {
+		name = replaced[0].Name
+	}
+	if waits {
+		return l.client.SetPeer(ctx, name, p)
+	}
+	return l.client.ForceSetPeer(ctx, name, p)
+}
+
 // remove removes peers in one edit, so that no work moves from one of them to another.
 func (l *localAgent) remove(ctx context.Context, removed []*peers.Peer) (client.Peers, error) {
-	var names []string
-	for _, p := range removed {
-		names = append(names, p.Name)
+	ctx, waits, done := l.editContext(ctx, removed)
+	defer done()
+
+	names := namesOfPeers(removed)
+	if waits {
+		return l.client.RemovePeers(ctx, names[0], names[1:]...)
 	}
-
-	if l.force || !l.hasLeader() { // without a leader, no work moves
-		ctx, cancel := l.editContext(ctx)
-		defer cancel()
-		return l.client.ForceRemovePeers(ctx, names[0], names[1:]...)
-	}
-
-	var showing sync.WaitGroup
-	defer showing.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	showing.Go(func() { l.showRemovals(ctx, l.client, names) })
-
-	return l.client.RemovePeers(ctx, names[0], names[1:]...)
+	return l.client.ForceRemovePeers(ctx, names[0], names[1:]...)
 }
 
 // editCluster changes the list of the agent's cluster, without editing a file.

@@ -75,7 +75,8 @@ func (a *app) peersReplaceCommand() *cobra.Command {
 		Short: "replace a peer with another machine",
 		Long: `Replaces a peer in the peers file and in the list of the whole cluster, as kith peers add
 and remove do, but in one step. Start the new node afterwards. A former voter that still
-runs keeps its vote until the new node has caught up.
+runs keeps its vote until the new node has caught up. With NEW-NAME, the command first
+waits for the work of the former node, unless --force is given.
 
 Without NEW-NAME the new machine gets the name and the precedence ID of the former one.`,
 		Example: `  kith peers replace charlie delta --ip 10.0.0.4 --port 6000
