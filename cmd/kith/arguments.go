@@ -35,7 +35,7 @@ func normalise(root *cobra.Command, args []string) []string {
 			continue
 		}
 		name, _, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		flag := root.Flags().Lookup(name)
+		flag := lookupFlag(root, words, name)
 		if flag != nil && arg[1] != '-' {
 			arg = "-" + arg
 		} else if len(arg) == 2 {
@@ -51,6 +51,16 @@ func normalise(root *cobra.Command, args []string) []string {
 		normal = append(append(normal, "--"), negative...)
 	}
 	return normal
+}
+
+// lookupFlag returns the flag with a name, or nil. It prefers the flag of the command in words.
+func lookupFlag(root *cobra.Command, words []string, name string) *pflag.Flag {
+	for _, cmd := range root.Commands() {
+		if flag := cmd.Flags().Lookup(name); flag != nil && len(words) > 0 && cmd.Name() == words[0] {
+			return flag
+		}
+	}
+	return root.Flags().Lookup(name)
 }
 
 // negativeNumber matches the beginning of a negative number. No flag begins that way.
@@ -77,14 +87,17 @@ func programFollows(words []string) bool {
 }
 
 // flagsFirst lets the flags of subcommands come before the subcommand's name: cobra must know which
-// flags take a value to find the name. A flag must be of the same kind in all commands.
+// flags take a value to find the name. A flag that takes one in any command takes one there.
 func flagsFirst(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		sub.Flags().VisitAll(func(f *pflag.Flag) {
-			if cmd.Flags().Lookup(f.Name) == nil {
-				hidden := *f
-				hidden.Hidden = true
+			hidden := *f
+			hidden.Hidden = true
+			switch known := cmd.Flags().Lookup(f.Name); {
+			case known == nil:
 				cmd.Flags().AddFlag(&hidden)
+			case known.Hidden && known.NoOptDefVal != "" && f.NoOptDefVal == "":
+				*known = hidden
 			}
 		})
 	}

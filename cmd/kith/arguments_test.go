@@ -35,6 +35,7 @@ func TestNormalise(t *testing.T) {
 		"lock name prog -- -try":          "lock name -- prog -- -try",
 		"run name -count 3 get -json":     "run name --count 3 -- get -json",
 		"serve name -cache 3s prog -x":    "serve name --cache 3s -- prog -x",
+		"drain a -wait -json":             "drain a --wait --json",
 		"explain lock name -json":         "explain lock name --json",
 	} {
 		if got := strings.Join(normalise(root, strings.Fields(in)), " "); got != want {
@@ -51,8 +52,20 @@ func walk(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// TestFlagsAreConsistent: a flag has the same kind in every command. Otherwise normalise could not tell
-// flags from values.
+func TestWaitIsASwitchOnlyForDrain(t *testing.T) {
+	for line, want := range map[string]string{
+		"drain --wait a":           "kith drain",
+		"--wait 5m shards drain a": "kith shards drain",
+	} {
+		root := (&app{}).rootCommand()
+		if cmd, _, err := root.Find(normalise(root, strings.Fields(line))); err != nil || cmd.CommandPath() != want {
+			t.Errorf("%q runs %q: %v", line, cmd.CommandPath(), err)
+		}
+	}
+}
+
+// TestFlagsAreConsistent: a flag has the same kind in every command, so that it can come before the
+// command's name. Only the --wait of kith drain cannot.
 func TestFlagsAreConsistent(t *testing.T) {
 	kinds := map[string]string{}
 	shorthands := map[string]string{}
@@ -60,6 +73,9 @@ func TestFlagsAreConsistent(t *testing.T) {
 	walk(a.rootCommand(), func(cmd *cobra.Command) {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			kind := f.Value.Type()
+			if cmd.CommandPath() == "kith drain" && f.Name == "wait" {
+				return
+			}
 			if f.NoOptDefVal != "" && kind != "bool" {
 				t.Errorf("%s --%s takes a value or none, which is ambiguous", cmd.CommandPath(), f.Name)
 			}
