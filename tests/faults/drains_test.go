@@ -145,9 +145,9 @@ func (w *drainWork) step(c *kithtest.Cluster, chance *rand.Rand, names []string)
 	var err error
 	switch chance.IntN(9) {
 	case 0, 1:
-		err = through.Drain(w.t.Context(), name)
+		err = through.Drain(context.Background(), name)
 	case 2:
-		err = through.Undrain(w.t.Context(), name)
+		err = through.Undrain(context.Background(), name)
 	case 3:
 		w.sick.Store(name, true)
 	case 4:
@@ -196,7 +196,7 @@ func (w *drainWork) wantRest(c *kithtest.Cluster, names []string) {
 	}
 	fit := len(names) - len(drains)
 	leaders, owners := w.nodes("leader"), w.nodes("shard")
-	primary, err := c.Node("alpha").Group("db").Leader(w.t.Context())
+	primary, err := c.Node("alpha").Group("db").Leader(context.Background())
 	state := fmt.Sprintf("drains %+v, primary %s (%v), leaders %v, owners %v", drains, primary.Node, err, leaders, owners)
 
 	switch {
