@@ -37,7 +37,10 @@ one of the commands below, write "--" first. For scheduled calls, see "kith cron
 		Args: cobra.MaximumNArgs(2),
 	}
 	cmd.Flags().StringVar(&state, "state", "", "list only the jobs in this `state`: waiting, delayed, running or set-aside")
-	cmd.Flags().StringVar(&after, "after", "", "list the jobs after this `ID`")
+	cmd.Flags().Func("after", "list the jobs after this `ID`", func(id string) error {
+		after = id
+		return nil
+	})
 
 	a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		if len(args) != 1 && state+after != "" {
@@ -166,6 +169,7 @@ func jobError(err error) error {
 
 func (a *app) jobsAddCommand() *cobra.Command {
 	var o client.JobOptions
+	var limit uint16
 	cmd := &cobra.Command{
 		Use:   "add QUEUE [JSON]",
 		Short: "add a job",
@@ -178,9 +182,10 @@ arguments from standard input. The exit code is 7 if the queue has or remembers 
 	cmd.Flags().StringVar(&o.ID, "id", "", "add the job only once, with this `ID`")
 	timeFlag(cmd.Flags(), &o.Delay, "delay", "start the job no sooner than after this `time`")
 	cmd.Flags().StringVar(&o.Key, "key", "", "the `key` whose running jobs --limit counts")
-	cmd.Flags().IntVar(&o.Limit, "limit", 0, "start the job only while fewer than `n` jobs with its --key run")
+	numberFlag(cmd.Flags(), &limit, "limit", "start the job only while fewer than `n` jobs with its --key run")
 
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) (err error) {
+		o.Limit = int(limit)
 		if cmd.Flags().Changed("id") && o.ID == "" {
 			return usageError(errors.New("--id is empty"))
 		}
