@@ -51,7 +51,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suites: [faults, shards, requests stops forward jobs late, containment operator expect]
+        suites: [faults, shards, requests stops drains forward jobs late, containment operator expect]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container: golang:1.27-bookworm # tests/repeat patches this release of Go
