@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -29,5 +30,33 @@ func TestSubscriberHearsStartingNode(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// A start waits for a distant node only if that has subscriptions.
+func TestStartWaitsOnlyForSubscribers(t *testing.T) {
+	kithtest.Virtual(t, 3, options(), func(t *testing.T, c *kithtest.Cluster) {
+		ctx := sim.WithTimeout(t, time.Hour)
+		const delay = 5 * time.Millisecond
+		c.Network().SetPath(c.Addr("alpha"), c.Addr("bravo"), memnet.Conditions{Delay: delay})
+		c.Network().SetPath(c.Addr("bravo"), c.Addr("alpha"), memnet.Conditions{Delay: delay})
+		restart := func() (took time.Duration) {
+			time.Sleep(time.Second)
+			c.Leave("bravo")
+			time.Sleep(5 * time.Second)
+			begin := time.Now()
+			c.Restart("bravo")
+			return time.Since(begin)
+		}
+
+		if took := restart(); took > 4*delay {
+			t.Errorf("without subscriptions, the start took %v", took)
+		}
+
+		sub := connect(t, c, "alpha", zmtp.SUB)
+		sim.Must(t, sub.Subscribe(ctx, "started"))
+		restart()
+		sim.NoError(c.Node("bravo").Publish(ctx, "started", nil))
+		sim.NoError(sub.Receive(sim.WithTimeout(t, time.Second)))
 	})
 }
