@@ -61,8 +61,10 @@ func TimeLimit(d time.Duration) HandleOption { return func(o *handleOptions) { o
 
 // CacheFor keeps each reply for ttl, and returns it to later requests that have the same body. If such
 // a request arrives while the handler runs, it waits for that call's reply or error. Errors are not
-// kept. The headers of requests are ignored, and at most 16 MiB of replies are kept for each handler.
-// CacheFor has no effect on streams.
+// kept. At most 16 MiB of replies are kept for each handler. CacheFor has no effect on streams.
+//
+// The senders and headers of requests are ignored, so the reply must not depend on them. Check a
+// caller's rights in Config.Handlers, which run before the cache.
 func CacheFor(ttl time.Duration) HandleOption { return func(o *handleOptions) { o.cacheFor = ttl } }
 
 // Handle registers the handler of a subject, for requests and for messages from Send. It returns ErrSubject,

@@ -78,6 +78,8 @@ func (c *call) startForClient(s *service) error {
 		c.dismiss(statusNoHandler, "")
 		c.settle()
 		return nil
+	case !c.deadline.IsZero():
+		defer c.conn.expireAt(c.deadline) // deferred, so that the timer can find the request
 	}
 	return c.admit(s)
 }
@@ -106,14 +108,16 @@ func (p *pacer) chargeLocked(r *call) bool {
 
 	p.started++
 	p.charged += charge
-	r.charge = charge
+	r.charge.Store(int64(charge))
 	return true
 }
 
-// settle releases the charge of a client's request, after its answer has been queued. It does nothing
-// for other calls.
+// settle releases the charge of a client's request, after its answer has been queued, or when the
+// client no longer waits for it. Otherwise one handler that hangs would block all functions for that
+// client. It does nothing for other calls, or a second time.
 func (c *call) settle() {
-	if c.charge == 0 {
+	charge := int(c.charge.Swap(0))
+	if charge == 0 {
 		return
 	}
 
@@ -121,7 +125,7 @@ func (c *call) settle() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.started--
-	p.charged -= c.charge
+	p.charged -= charge
 	if p.wake != nil {
 		wakeup.Signal(p.wake)
 	}
@@ -243,6 +247,7 @@ func (p *pacer) take(match func(*call) bool) (taken []*call) {
 func (c *peerConn) cancel(id uint64) {
 	if r, ok := c.serving.find(id); ok {
 		r.abandon()
+		r.settle()
 	} else if c.isFromClient() {
 		for _, r := range c.pacer.take(func(r *call) bool { return r.id == id }) {
 			r.dismiss(statusExpired, "the caller has gone")

@@ -103,3 +103,37 @@ func TestRouterShares(t *testing.T) {
 		greedy.expectSubjects(t, "ok")
 	})
 }
+
+// TestPacerOutlastsHungHandler: requests for which the client no longer waits leave room for others,
+// even if their handler does not return.
+func TestPacerOutlastsHungHandler(t *testing.T) {
+	for name, giveUp := range map[string]func(client *fakeConn, id uint64){
+		"plain":      func(client *fakeConn, id uint64) { client.callPlain(id, "hang", nil) },
+		"time limit": func(client *fakeConn, id uint64) { client.deliver(kindRequest, id, 1000, "hang") },
+		"canceled": func(client *fakeConn, id uint64) {
+			client.deliver(kindRequest, id, 0, "hang")
+			client.deliver(kindCancel, id, 0, "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runVirtual(t, Config{}, func(t *testing.T, h *harness) {
+				release := make(chan struct{})
+				defer close(release)
+				h.mustHandle("hang", func(context.Context, Message) (Message, error) {
+					<-release
+					return Message{}, nil
+				}, Concurrency(1))
+
+				client := h.engine.open(Remote{})
+				for id := range uint64(2 * unknownShare) {
+					giveUp(client, id+1)
+					time.Sleep(2 * time.Second)
+				}
+				client.heads(t)
+
+				client.callPlain(1000, SubjectPing, nil)
+				client.expectSubjects(t, "ok")
+			})
+		})
+	}
+}

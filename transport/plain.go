@@ -109,7 +109,7 @@ func (c *call) takePlain(p *packet) bool {
 	if c.service != c.conn.m.router && (callOptions{}).mayRetry(err) {
 		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size, plain: true}
 		again.parent, again.deadline = c.parent, c.deadline
-		again.charge, c.charge = c.charge, 0
+		again.charge.Store(c.charge.Swap(0))
 		again.toRouter()
 	} else {
 		c.conn.answerPlain(c, err)

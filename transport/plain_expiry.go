@@ -8,8 +8,8 @@ import (
 )
 
 // expiry answers the plain requests of a connection at their deadlines, even if their handlers still
-// run. It has one timer, for the earliest deadline, because a timer for each request makes requests
-// an eighth slower.
+// run. It also settles the binary requests of a client then. It has one timer, for the earliest
+// deadline, because a timer for each request makes requests an eighth slower.
 type expiry struct {
 	mu    sync.Mutex
 	timer *time.Timer // nil before the first request
@@ -54,15 +54,18 @@ func (c *peerConn) expirePlain() {
 	now := time.Now()
 	for _, r := range c.serving.all() {
 		switch {
-		case !r.plain || r.service == c.m.router: // the router's calls return at their deadlines
+		case r.deadline.IsZero() || r.service == c.m.router: // the router's calls return at their deadlines
 		case r.deadline.After(now):
 			c.expireAt(now.Add(max(r.deadline.Sub(now), expiryPause)))
+		case !r.plain: // the client measures the time itself
+			r.settle()
 		case !r.answered.Swap(true):
 			err := &outcome.Error{Err: ErrTimedOut, Outcome: outcome.NotDone}
 			if r.begun.Load() { // otherwise run will see the deadline, and refuse the request
 				err.Outcome = outcome.Unknown
 			}
 			c.answerPlain(r, err)
+			r.settle()
 		}
 	}
 }

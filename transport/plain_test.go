@@ -266,6 +266,14 @@ func TestClientName(t *testing.T) {
 		expect("a binary request", "/desk")
 		desk.deliver(kindSend, 0, 0, "who")
 		expect("a one-way message", "/desk")
+		if err := h.HandleStream("file", func(_ context.Context, s *Stream) error {
+			callers <- s.Peer() + "/" + s.Client()
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		desk.deliver(kindOpen, 9, 0, "file")
+		expect("a stream", "/desk")
 
 		named := Header{routedHeader: "who", clientHeader: "admin"}
 		routed, _ := packet{kind: kindRequest, id: 4, subject: subjectRouted, header: named}.appendHead(nil)
@@ -281,6 +289,27 @@ func TestClientName(t *testing.T) {
 			t.Errorf("a request to %s: %v", subjectRouted, err)
 		}
 		expect("a program poses as a router", "no call")
+	})
+}
+
+// TestRefusedClientGetsNoCachedReply: middleware runs before the cache.
+func TestRefusedClientGetsNoCachedReply(t *testing.T) {
+	onlyBilling := func(next Handler) Handler {
+		return func(ctx context.Context, r Message) (Message, error) {
+			if r.Client != "billing" {
+				return Message{}, Coded("forbidden", errors.New("only billing"))
+			}
+			return next(ctx, r)
+		}
+	}
+	runVirtual(t, Config{Handlers: []Middleware{onlyBilling}}, func(t *testing.T, h *harness) {
+		h.mustHandle("balance", func(context.Context, Message) (Message, error) { return Message{}, nil }, CacheFor(time.Hour))
+
+		billing, desk := h.engine.open(Remote{Client: "billing"}), h.engine.open(Remote{Client: "desk"})
+		billing.callPlain(1, "balance", nil)
+		billing.expectSubjects(t, "ok")
+		desk.callPlain(1, "balance", nil)
+		desk.expectSubjects(t, "done: forbidden")
 	})
 }
 

@@ -63,6 +63,9 @@ func newStream(c *peerConn, id uint64, request Message) *Stream {
 // Peer returns the name of the other side; empty for a client that is not a peer.
 func (s *Stream) Peer() string { return s.conn.remote.Name }
 
+// Client returns the name of the ZeroMQ client that has opened the stream, or ""; see Message.Client.
+func (s *Stream) Client() string { return s.conn.remote.Client }
+
 // Subject returns the subject for which the stream was opened.
 func (s *Stream) Subject() string { return s.request.Subject }
 

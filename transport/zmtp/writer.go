@@ -2,6 +2,7 @@ package zmtp
 
 import (
 	"net"
+	"slices"
 
 	"github.com/kith-go/kith/transport/internal/peering"
 )
@@ -11,6 +12,8 @@ const (
 	maxIdleMemory = 256 << 10
 	// maxJoined is the size from which a frame without encryption is written without a copy.
 	maxJoined = 1 << 10
+	// pieceSize is the size of the writes for a large reply to a client; see writePieces.
+	pieceSize = 256 << 10
 )
 
 // writer writes the messages of a session.
@@ -78,12 +81,30 @@ func (w *writer) write(batch []peering.Message) error {
 	endPart()
 
 	w.buffers = w.rest
-	if len(w.rest) == 1 { // cheaper than writev
+	switch {
+	case len(batch[len(batch)-1].Body) > peering.MaxFrame: // a large message ends its batch
+		w.err = w.writePieces()
+	case len(w.rest) == 1: // cheaper than writev
 		_, w.err = w.tcp.Write(w.rest[0])
-	} else {
+	default:
 		_, w.err = w.rest.WriteTo(w.tcp)
 	}
 	return w.err
+}
+
+// writePieces writes rest, and tells the session of each piece. A client gets each reply as one frame,
+// which can take so long that the session would otherwise take the client for stalled.
+func (w *writer) writePieces() error {
+	defer clear(w.rest) // do not keep bodies alive
+	for _, buffer := range w.rest {
+		for piece := range slices.Chunk(buffer, pieceSize) {
+			if _, err := w.tcp.Write(piece); err != nil {
+				return err
+			}
+			w.session.Progressed()
+		}
+	}
+	return nil
 }
 
 // join appends a frame with its header to joined.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -22,15 +23,18 @@ func adminOn(c *kithtest.Cluster, node string) clientlist.Admin {
 	return clientlist.Admin{Node: c.Node(node), Self: node}
 }
 
+// dial opens a connection to a node's message port.
+func dial(t *testing.T, c *kithtest.Cluster, node string) net.Conn {
+	address := netip.AddrPortFrom(c.Addr(node), c.Node(node).Self().Port)
+	conn := sim.NoError(c.Network().Host(kithtest.ClientAddr()).Dial(sim.WithTimeout(t, time.Minute), address.String()))
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
 // connectWith connects a REQ socket that has keys of its own.
 func connectWith(t *testing.T, c *kithtest.Cluster, node string, keys clusterkey.CurvePair) (*zmtp.Socket, error) {
-	ctx := sim.WithTimeout(t, time.Minute)
-	address := netip.AddrPortFrom(c.Addr(node), c.Node(node).Self().Port)
-	conn := sim.NoError(c.Network().Host(kithtest.ClientAddr()).Dial(ctx, address.String()))
-	t.Cleanup(func() { conn.Close() })
-
 	server := sim.NoError(clusterkey.Parse(c.Key())).CurveServer().Public
-	return zmtp.NewSocket(ctx, conn, zmtp.SocketConfig{Type: zmtp.REQ, ServerKey: server, Keys: keys})
+	return zmtp.NewSocket(sim.WithTimeout(t, time.Minute), dial(t, c, node), zmtp.SocketConfig{Type: zmtp.REQ, ServerKey: server, Keys: keys})
 }
 
 // Handlers see the name of an added client, however its request reaches them. A removal closes the

@@ -2,11 +2,13 @@ package sockets_test
 
 import (
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
@@ -89,6 +91,29 @@ func TestPipeliningClient(t *testing.T) {
 			if answer := sim.NoError(dealer.Receive(ctx)); string(answer[2]) != "ok" {
 				t.Fatalf("%.200q", answer)
 			}
+		}
+	})
+}
+
+// A client on a slow link keeps reading, even if one reply takes longer than a stalled client may pause.
+func TestSlowLinkWithLargeReplies(t *testing.T) {
+	kithtest.Virtual(t, 1, options(), func(t *testing.T, c *kithtest.Cluster) {
+		ctx := sim.WithTimeout(t, time.Hour)
+		c.Network().LimitBandwidth(c.Addr("alpha"), kithtest.ClientAddr(), 1<<20)
+
+		film := make([]byte, 6<<20)
+		sim.Must(t, c.Node("alpha").Handle("film", replyWith(func(transport.Message) []byte {
+			time.Sleep(time.Second) // so that all requests start before the first reply
+			return film
+		})))
+		conn, key := dial(t, c, "alpha"), sim.NoError(clusterkey.Parse(c.Key()))
+		dealer := sim.NoError(zmtp.NewSocket(ctx, conn, zmtp.SocketConfig{Type: zmtp.DEALER, ServerKey: key.CurveServer().Public, Keys: key.CurveClient("desk")}))
+		for id := range 60 {
+			sim.Must(t, send(ctx, dealer, fmt.Sprint(id), "", "film", ""))
+		}
+
+		if n, err := io.CopyN(io.Discard, conn, 2*int64(len(film))); err != nil { // a Socket accepts no frame of this size
+			t.Errorf("after %d bytes: %v", n, err)
 		}
 	})
 }

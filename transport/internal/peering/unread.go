@@ -50,6 +50,13 @@ func (s *Session) checkUnreadLocked() error {
 	return nil
 }
 
+// Progressed records that the engine has written a part of a large batch.
+func (s *Session) Progressed() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.out.progressed = true
+}
+
 // hasStalled reports whether a client with far too many unread replies has stopped reading. The
 // argument paused means that this process has not run for a while.
 func (s *Session) hasStalled(paused bool) bool {
