@@ -1,0 +1,117 @@
+package web
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/jobs"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/membership"
+)
+
+// crowdedNode reports 97 observers in addition to the nodes that run.
+type crowdedNode struct{ *kith.Node }
+
+func (n crowdedNode) Members() []membership.Member {
+	all := n.Node.Members()
+	for i := range 97 {
+		m := all[2] // not this node
+		m.Name, m.PID, m.Observer = fmt.Sprint("web-", i), 0, true
+		all = append(all, m)
+	}
+	return all
+}
+
+// fillState adds 10,000 keys and 100,000 jobs.
+func fillState(t *testing.T, node *kith.Node) {
+	queue := jobs.New[int](node, "mails", jobs.Options{})
+	var writers sync.WaitGroup
+	for w := range 25 {
+		writers.Go(func() {
+			for batch := range 100 {
+				txn := kv.Txn()
+				for i := range 40 {
+					if _, err := queue.AddTo(txn, i); err != nil {
+						t.Error(err)
+					}
+				}
+				for i := range 4 {
+					txn.Then(kv.OpSet(fmt.Sprint("users/", w, "/", batch, "/", i), []byte("value")))
+				}
+				if result, err := node.KV().Commit(t.Context(), txn); err != nil || !result.Succeeded {
+					t.Errorf("got %+v, %v", result, err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
+}
+
+// TestLargeCluster logs how long each view takes with 100 nodes, 10,000 keys and 100,000 jobs. It checks
+// that an idle page asks for nothing whose cost grows with the state.
+func TestLargeCluster(t *testing.T) {
+	long.Costly(t)
+	node := kithtest.Start(t, 3, kithtest.Options{Logger: slog.New(slog.DiscardHandler)}).Node("alpha")
+	if fillState(t, node); t.Failed() {
+		return
+	}
+
+	var mu sync.Mutex
+	requests := make(map[string]int)
+	api := httpapi.New(crowdedNode{node}, httpapi.Options{Token: readToken})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		requests[r.URL.Path]++
+		mu.Unlock()
+		api.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+
+	page := open(t, startBrowser(t), "about:blank")
+	for _, view := range []struct{ fragment, text string }{
+		{"token=" + readToken, "97 more observers"},
+		{"keys", "kith/jobs/"},
+		{"keys/users/0/0/0", "value"},
+		{"jobs", "100,000"},
+		{"jobs/mails", "Show more"},
+		{"nodes/bravo", "It runs no job."},
+		{"locks", "No lock is held."},
+		{"latency", "Confirmed read"},
+		{"timeline", "leads the cluster"},
+		{"nodes", "97 more observers"},
+	} {
+		began := time.Now()
+		page.run(chromedp.Navigate("about:blank"))
+		page.run(chromedp.Navigate(server.URL + "/ui#" + view.fragment))
+		page.awaitText("#details", view.text)
+		t.Logf("%s: %v", view.fragment, time.Since(began).Round(time.Millisecond))
+	}
+	page.await(`document.querySelector("#sections [href='#jobs']").dataset.count === "100K"`)
+
+	mu.Lock()
+	clear(requests)
+	mu.Unlock()
+	time.Sleep(11 * time.Second) // two rounds of polls
+
+	mu.Lock()
+	defer mu.Unlock()
+	t.Log(requests)
+	for path := range requests {
+		if !slices.Contains([]string{"/status", "/nodes", "/explain", "/data", "/events", "/doctor"}, path) {
+			t.Errorf("an idle page asks for %s", path)
+		}
+	}
+}
