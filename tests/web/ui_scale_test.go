@@ -65,9 +65,11 @@ func fillState(t *testing.T, node *kith.Node) {
 func TestLargeCluster(t *testing.T) {
 	long.Costly(t)
 	node := kithtest.Start(t, 3, kithtest.Options{Logger: slog.New(slog.DiscardHandler)}).Node("alpha")
+	began := time.Now()
 	if fillState(t, node); t.Failed() {
 		return
 	}
+	t.Logf("filled in %v", time.Since(began).Round(time.Millisecond))
 
 	var mu sync.Mutex
 	requests := make(map[string]int)
@@ -93,11 +95,15 @@ func TestLargeCluster(t *testing.T) {
 		{"timeline", "leads the cluster"},
 		{"nodes", "97 more observers"},
 	} {
-		began := time.Now()
-		page.run(chromedp.Navigate("about:blank"))
-		page.run(chromedp.Navigate(server.URL + "/ui#" + view.fragment))
-		page.awaitText("#details", view.text)
-		t.Logf("%s: %v", view.fragment, time.Since(began).Round(time.Millisecond))
+		t.Run(view.fragment, func(t *testing.T) {
+			page := &tab{t, page.ctx}
+			page.run(chromedp.Navigate("about:blank"))
+
+			began := time.Now()
+			page.run(chromedp.Navigate(server.URL + "/ui#" + view.fragment))
+			page.awaitText("#details", view.text)
+			t.Logf("loaded in %v", time.Since(began).Round(time.Millisecond))
+		})
 	}
 	page.await(`document.querySelector("#sections [href='#jobs']").dataset.count === "100K"`)
 

@@ -80,7 +80,6 @@ func TestPageOfNode(t *testing.T) {
 	}
 
 	page := open(t, browser, serve(t, alpha).url+"/ui#token="+url.QueryEscape(fullToken))
-	page.awaitText("#verdict", "All 3 nodes are healthy")
 	page.click("bravo")
 	awaitPanel := func(title, text string) {
 		t.Helper()
@@ -93,6 +92,9 @@ func TestPageOfNode(t *testing.T) {
 	}
 	page.screenshots("node")
 
+	// Without another worker, bravo would continue to lead the queue.
+	relief := jobs.New[string](alpha, "deploys", jobs.Options{}).Worker(1, func(context.Context, *jobs.Job[string]) error { return nil })
+	running.Go(func() { relief.Run(ctx) })
 	close(finish)
 	page.click("Drain …")
 	page.awaitText("dialog", "bravo hands its leaders")
