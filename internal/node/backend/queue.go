@@ -198,6 +198,7 @@ func newSlot(m *state.Machine, s *state.Slot) (slot client.Slot, owner string) {
 		Attempt:   attempt,
 		Data:      s.Data,
 		Age:       client.Millis(i.Age),
+		Held:      client.Millis(i.Held),
 		TTL:       client.Millis(i.TTL),
 		Revoked:   i.Revoked,
 	}, i.Client

@@ -117,7 +117,8 @@ func (q *Queue) Take(ctx context.Context, h Holder, request Request) (client.Slo
 
 func (q *Queue) heldError(holder *state.Slot) error {
 	e := &client.HeldError{Lock: q.name.Name}
-	if err := q.replica.View(func(m *state.Machine) { e.Holder, _ = newSlot(m, holder) }); err != nil {
+	err := q.replica.View(func(m *state.Machine) { e.Holder, _ = newSlot(m, queue.WithGrant(m, q.name.Name, holder)) })
+	if err != nil {
 		return err
 	}
 	e.Holder.Holds = true

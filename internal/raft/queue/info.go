@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // Info describes a slot. Packages lock and group convert it to public types.
@@ -59,11 +60,21 @@ func (m *Manager) Describe(machine *state.Machine, s *state.Slot, position int) 
 	return i
 }
 
-// DescribeHolder describes the slot that made Enter fail.
-func (m *Manager) DescribeHolder(e *HeldError) Info {
+// DescribeHolder describes the slot that made Enter fail for a lock.
+func (m *Manager) DescribeHolder(lock string, e *HeldError) Info {
 	i := Info{Name: Name(e.Holder.Member), Token: e.Holder.Token} // if the node has no state
-	m.replica.View(func(machine *state.Machine) { i = m.Describe(machine, e.Holder, 0) })
+	m.replica.View(func(machine *state.Machine) { i = m.Describe(machine, WithGrant(machine, lock, e.Holder), 0) })
 	return i
+}
+
+// WithGrant returns a copy of the holder in a [HeldError] with the time of its grant, which results
+// omit. The time stays 0 if the slot is no longer the first of the lock.
+func WithGrant(m *state.Machine, lock string, holder *state.Slot) *state.Slot {
+	s := *holder
+	if q, ok := m.Queue(statepb.QueueName_LOCK, lock); ok && q.Slots[0].Token == s.Token {
+		s.Granted = q.Slots[0].Granted
+	}
+	return &s
 }
 
 // Time says for how long the slot has held or, if that is unknown, has been in the queue.

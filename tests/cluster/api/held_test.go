@@ -2,12 +2,14 @@ package api_test
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/tests/sim"
 )
 
@@ -39,6 +41,13 @@ func TestHeldExcludesWait(t *testing.T) {
 			t.Fatalf("got %v, %v", e, err)
 		}
 		check("Explain", e.Holders[0].Held, e.Holders[0].Age)
+
+		_, err = charlie.Lock("backup").TryAcquire(t.Context())
+		refused, ok := errors.AsType[*lock.HeldError](err)
+		if !ok || !strings.Contains(refused.Error(), "held for 5") {
+			t.Fatalf("got %v", err)
+		}
+		check("HeldError", refused.Holder.Held, refused.Holder.Age)
 
 		var q client.Queue
 		if err := json.Unmarshal(sim.AskAPI(t, charlie, "/locks/backup?explain=true").Body.Bytes(), &q); err != nil || len(q.Slots) != 1 {
