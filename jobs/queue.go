@@ -113,20 +113,20 @@ func New[T any](node Node, name string, o Options) *Queue[T] {
 // Option is an option of Add and AddTo. Nil means no option.
 type Option func(*addition)
 
-type addition jobstore.Addition
+type addition struct{ job jobstore.Addition }
 
 // ID names a job, so that it is added once: the queue refuses the ID until [Options].Remember has
 // passed after the job's end. Use it if you retry Add after an unknown outcome. An ID has 1 to 256
 // bytes.
-func ID(id string) Option { return func(a *addition) { a.ID = &id } }
+func ID(id string) Option { return func(a *addition) { a.job.ID = &id } }
 
 // Delay keeps a job from starting for at least d, by the clock of kv.TTL.
-func Delay(d time.Duration) Option { return func(a *addition) { a.Delay = d } }
+func Delay(d time.Duration) Option { return func(a *addition) { a.job.Delay = d } }
 
 // Limit lets a job start only while fewer than n jobs with this key run, in the whole cluster. Jobs
 // with other keys pass it meanwhile. The key has 1 to 256 bytes, and n is at least 1.
 func Limit(key string, n int) Option {
-	return func(a *addition) { a.Limit = &jobstore.Limit{Key: key, N: n} }
+	return func(a *addition) { a.job.Limit = &jobstore.Limit{Key: key, N: n} }
 }
 
 // Add stores a job, and returns its ID. It blocks until a majority has the job on disk, or until ctx
@@ -163,13 +163,13 @@ func (q *Queue[T]) newAddition(args T, options []Option) (jobstore.Addition, err
 		return jobstore.Addition{}, outcome.Exactly("add job to", q.base.Name(), err, outcome.NotDone)
 	}
 
-	a := addition{Args: encoded.Data}
+	a := addition{jobstore.Addition{Args: encoded.Data}}
 	for _, option := range options {
 		if option != nil {
 			option(&a)
 		}
 	}
-	return jobstore.Addition(a), nil
+	return a.job, nil
 }
 
 // Wait blocks until a job has ended, or until ctx or the node ends. It returns nil if the job has
