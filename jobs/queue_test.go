@@ -336,17 +336,19 @@ func TestUnknownField(t *testing.T) {
 		ctx, node, began := t.Context(), c.Node("alpha"), time.Now()
 		unknown, _ := jobs.New[future](node, "q", jobs.Options{}).Add(ctx, future{"a", "red"})
 		time.Sleep(5 * time.Second) // until both workers have seen it
-		var last string
 		for range 4 {
-			last, _ = jobs.New[current](node, "q", jobs.Options{}).Add(ctx, current{"a", "eu"})
+			if _, err := jobs.New[current](node, "q", jobs.Options{}).Add(ctx, current{"a", "eu"}); err != nil {
+				t.Fatal(err)
+			}
 		}
 
 		err := c.queue().Wait(ctx, unknown)
 		if took := time.Since(began); !errors.Is(err, jobs.ErrSetAside) || !strings.Contains(err.Error(), "Color") || took.Truncate(time.Minute) != 10*time.Minute {
 			t.Errorf("after %v: %v", took, err)
 		}
-		if err := c.queue().Wait(ctx, last); err != nil || !slices.Equal(ran.list(), slices.Repeat([]string{"eu1"}, 4)) {
-			t.Errorf("the runs were %v: %v", ran.list(), err)
+		time.Sleep(7 * time.Minute) // the old worker returns jobs, so any of the four can be the last
+		if !slices.Equal(ran.list(), slices.Repeat([]string{"eu1"}, 4)) {
+			t.Errorf("the runs were %v", ran.list())
 		}
 	})
 }
