@@ -120,9 +120,14 @@ func testSocket(t *testing.T, c *kithtest.Cluster) {
 		return fmt.Sprintf("%q", frames) == `["alerts/disk" "full"]`
 	})
 
-	if _, err := c.Socket(ctx, "alpha", zmtp.REQ, "stranger"); !errors.Is(err, transport.ErrNotAdmitted) {
-		t.Errorf("a client that the node does not list: %v", err)
-	}
+	// Until the node has loaded the cluster's clients, it hangs up without a reason.
+	c.Await("the rejection of an unlisted client", func() bool {
+		_, err := c.Socket(ctx, "alpha", zmtp.REQ, "stranger")
+		if err == nil {
+			t.Fatal("the node admits a client that it does not list")
+		}
+		return errors.Is(err, transport.ErrNotAdmitted)
+	})
 
 	c.Kill("alpha")
 	if _, err := req.Receive(ctx); err == nil || ctx.Err() != nil {
