@@ -28,19 +28,20 @@ func (h *Handler) messageClients(w http.ResponseWriter, r *http.Request) error {
 
 // editMessageClient serves /clients/{name}.
 func (h *Handler) editMessageClient(w http.ResponseWriter, r *http.Request) error {
-	p := parse(r, "timeout", "key")
+	accepted := []string{"timeout"}
+	if r.Method == http.MethodPut {
+		accepted = append(accepted, "key")
+	}
+	p := parse(r, accepted...)
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
 
 	var list kithtype.MessageClients
-	switch key := p.text("key"); {
-	case r.Method == http.MethodPut:
-		list, err = h.clientAdmin().Add(ctx, keyOf(r), key)
-	case key != "":
-		err = invalid("the parameter key applies only to PUT")
-	default:
+	if r.Method == http.MethodPut {
+		list, err = h.clientAdmin().Add(ctx, keyOf(r), p.text("key"))
+	} else {
 		list, err = h.clientAdmin().Remove(ctx, keyOf(r))
 	}
 
