@@ -33,7 +33,7 @@ func TestRandomDrains(t *testing.T) {
 		kithtest.Virtual(t, len(names), opts, func(t *testing.T, c *kithtest.Cluster) {
 			sim.AwaitReady(t, c)
 			for range 12 {
-				w.step(c, chance, names)
+				w.step(t, c, chance, names)
 				c.Await("all work to run", func() bool { return len(w.nodes("leader")) == w.leaders && len(w.nodes("shard")) == drainShards })
 			}
 
@@ -42,7 +42,7 @@ func TestRandomDrains(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				return !slices.ContainsFunc(c.Node("alpha").Status().Drains, func(d kith.Drain) bool { return len(d.Checks) > 0 })
 			})
-			w.wantRest(c, names)
+			w.wantRest(t, c, names)
 		})
 	})
 }
@@ -138,16 +138,16 @@ func (w *drainWork) nodes(kind string) (names []string) {
 }
 
 // step injects one fault.
-func (w *drainWork) step(c *kithtest.Cluster, chance *rand.Rand, names []string) {
+func (w *drainWork) step(t *testing.T, c *kithtest.Cluster, chance *rand.Rand, names []string) {
 	name, through := names[chance.IntN(len(names))], c.Node(names[chance.IntN(len(names))])
 	pause := func(most time.Duration) { time.Sleep(time.Duration(chance.Int64N(int64(most)))) }
 
 	var err error
 	switch chance.IntN(9) {
 	case 0, 1:
-		err = through.Drain(context.Background(), name)
+		err = through.Drain(t.Context(), name)
 	case 2:
-		err = through.Undrain(context.Background(), name)
+		err = through.Undrain(t.Context(), name)
 	case 3:
 		w.sick.Store(name, true)
 	case 4:
@@ -169,15 +169,15 @@ func (w *drainWork) step(c *kithtest.Cluster, chance *rand.Rand, names []string)
 		c.Heal()
 	}
 	if err != nil {
-		w.t.Errorf("changing the drain of %s: %v", name, err)
+		t.Errorf("changing the drain of %s: %v", name, err)
 	}
 
-	sim.AwaitReady(w.t, c)
+	sim.AwaitReady(t, c)
 	pause(8 * time.Second)
 }
 
 // wantRest waits until nothing has started for two minutes, and checks where the work runs.
-func (w *drainWork) wantRest(c *kithtest.Cluster, names []string) {
+func (w *drainWork) wantRest(t *testing.T, c *kithtest.Cluster, names []string) {
 	starts := func() int {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -185,7 +185,7 @@ func (w *drainWork) wantRest(c *kithtest.Cluster, names []string) {
 	}
 	for round, before := 0, -1; before != starts(); round++ {
 		if before = starts(); round > 10 {
-			w.t.Fatal("the work does not come to rest")
+			t.Fatal("the work does not come to rest")
 		}
 		time.Sleep(2 * time.Minute)
 	}
@@ -196,15 +196,15 @@ func (w *drainWork) wantRest(c *kithtest.Cluster, names []string) {
 	}
 	fit := len(names) - len(drains)
 	leaders, owners := w.nodes("leader"), w.nodes("shard")
-	primary, err := c.Node("alpha").Group("db").Leader(context.Background())
+	primary, err := c.Node("alpha").Group("db").Leader(t.Context())
 	state := fmt.Sprintf("drains %+v, primary %s (%v), leaders %v, owners %v", drains, primary.Node, err, leaders, owners)
 
 	switch {
 	case len(leaders) != w.leaders || len(owners) != drainShards:
-		w.t.Errorf("not all work runs: %s", state)
+		t.Errorf("not all work runs: %s", state)
 	case slices.ContainsFunc(drains, func(d kith.Drain) bool { return !d.Confirmed() || len(d.Work) > 0 }):
-		w.t.Errorf("a drain does not finish: %s", state)
+		t.Errorf("a drain does not finish: %s", state)
 	case len(slices.DeleteFunc(leaders, drained)) != min(fit, w.leaders), fit > 0 && (drained(primary.Node) || slices.ContainsFunc(owners, drained)):
-		w.t.Errorf("a drained node works in place of a fit one: %s", state)
+		t.Errorf("a drained node works in place of a fit one: %s", state)
 	}
 }
