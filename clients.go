@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kith-go/kith/internal/node/clientlist"
+	"github.com/kith-go/kith/internal/node/raftnode"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -11,7 +12,7 @@ import (
 // needs no list.
 func (n *Node) followClients(list *clientlist.List) {
 	if !n.endpoint.Key.IsZero() && !n.cfg.Messages.Off && n.awaitStarted(n.running) == nil {
-		list.Run(n.running, n.kv)
+		list.Run(raftnode.Background(n.running), n.kv)
 	}
 }
 

@@ -164,7 +164,7 @@ func (n *Node) Replica(ctx context.Context) (*consensus.Replica, error) {
 		select {
 		case <-changed:
 		case <-time.After(250 * time.Millisecond): // bootstrap does not signal its phases
-			n.warnWaiting()
+			n.warnWaiting(ctx)
 		case <-n.parent.Done():
 			err = context.Cause(n.parent)
 		case <-ctx.Done():
@@ -193,9 +193,17 @@ func (n *Node) waitError(err error) error {
 	return &outcome.Error{Op: "wait for the cluster", Err: err, Hint: n.waitReason()}
 }
 
+type backgroundKey struct{}
+
+// Background returns a child of ctx for kith's own calls. The log does not warn that they wait for the
+// bootstrap, because the program has not made them.
+func Background(ctx context.Context) context.Context {
+	return context.WithValue(ctx, backgroundKey{}, true)
+}
+
 // warnWaiting logs once a minute that calls wait for the bootstrap, and for which peers.
-func (n *Node) warnWaiting() {
-	if n.bootstrap.Listening() { // listening is a normal part of a first start
+func (n *Node) warnWaiting(ctx context.Context) {
+	if ctx.Value(backgroundKey{}) != nil || n.bootstrap.Listening() { // listening is a normal part of a first start
 		return
 	}
 
