@@ -60,6 +60,7 @@ type preemptor struct {
 	slot    *Slot
 	key     string // counts the attempts of this PID in this group
 	counted bool   // this slot has recorded an attempt
+	victim  uint64 // at the previous step
 }
 
 // standing is what a preemptor sees in the state.
@@ -127,11 +128,14 @@ func (p *preemptor) step(ctx context.Context, readySince time.Time) time.Time {
 		return time.Time{}
 	}
 	if readySince.IsZero() {
-		return time.Now()
+		readySince = time.Now()
 	}
 
-	now := p.look()
-	if now.victim == 0 || time.Since(readySince) < p.delay(now.attempts) {
+	// A revoked leader is missing for a moment before it joins again, and then it may be its turn. So
+	// act only on what two steps have seen.
+	now, previous := p.look(), p.victim
+	p.victim = now.victim
+	if now.victim == 0 || now.victim != previous || time.Since(readySince) < p.delay(now.attempts) {
 		return readySince
 	}
 
