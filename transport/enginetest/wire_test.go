@@ -125,13 +125,13 @@ func testHello(t *testing.T, newEngine constructor, key clusterkey.Key) {
 		{[]byte{peering.FrameHello}, peering.RefusedVersion},
 		{[]byte{peering.FrameBundle, 1, 2, 3}, peering.RefusedNoHello},
 		{[]byte{191}, peering.RefusedNoHello},
-		{[]byte{}, peering.RefusedMalformed},
 	} {
 		dial(c.frame).refused(c.why)
 	}
 	if !key.IsZero() {
 		dial(hello("charlie", 1, "alpha")).refused(peering.RefusedIdentity) // with bravo's key
 		dial(head(1, 1, 0, "x")).refused(peering.RefusedIdentity)           // a client's message with a node's key
+		dial([]byte{}).refused(peering.RefusedIdentity)                     // a client's probe with a node's key
 	}
 	s := dial(hello("bravo", 7, "alpha"))
 	welcome := peering.AppendWelcome(nil, peering.Greeting{From: n.Self, Heartbeat: time.Second})
