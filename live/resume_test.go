@@ -248,6 +248,7 @@ func TestEventsThatLeftTheHistory(t *testing.T) {
 		offline, cutOff := s.visited("t"), s.open("charlie", "t")
 		s.must(s.Node("alpha").TransferLeader(s.ctx, "alpha"))
 		s.Partition([]string{"charlie"})
+		time.Sleep(time.Minute) // what an old connection holds would arrive when the partition ends
 		s.publish("alpha", "t", "1")
 		s.publish("alpha", "t", "2")
 		for range 5 { // until the leader has dropped the log that charlie needs
