@@ -166,7 +166,7 @@ func readField(parent reflect.Value, name string) (size int64, elements []reflec
 
 // onDemand matches the goroutines that nodes start when they first need them, and then keep: the
 // workers of handlers, and those of a connection to another node.
-var onDemand = regexp.MustCompile(`workerPool|closeWhenIdle|followHandlers|transport/zmtp\.`)
+var onDemand = regexp.MustCompile(`workerPool|closeWhenIdle|followHandlers|keepConnected|transport/zmtp\.`)
 
 // leftGoroutines returns the functions that have more goroutines than before.
 func leftGoroutines(before map[string]int) (left []string) {
