@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -21,27 +18,7 @@ const natsBucket = "bench"
 // natsServer starts a server of a JetStream cluster with default settings, except that it syncs
 // each write before it acknowledges it.
 func natsServer(_ context.Context, s harness.Spec) (client, func(), error) {
-	self := s.Members[s.Node]
-	var routes []string
-	for _, m := range s.Members {
-		routes = append(routes, "nats://"+m.PeerAddr())
-	}
-	conf := fmt.Sprintf(`
-server_name: %s
-listen: %q
-jetstream { store_dir: %q, sync_interval: always }
-cluster { name: bench, listen: %q, routes: [%s] }
-`, self.Name, self.ClientAddr(), self.Dir, self.PeerAddr(), strings.Join(routes, ", "))
-	path := self.Dir + ".conf"
-	if err := os.WriteFile(path, []byte(conf), 0o644); err != nil {
-		return nil, nil, err
-	}
-	opts, err := server.ProcessConfigFile(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	opts.NoSigs = true
-	stop, err := servers.StartNATS(opts)
+	stop, err := servers.StartJetStream(s, true)
 	return nil, stop, err
 }
 
