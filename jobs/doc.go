@@ -21,6 +21,10 @@
 // a second to an hour. After [Options].Failures failures, the job is set aside: it stays in the queue
 // with its error, until [Queue.Retry] or [Queue.Cancel].
 //
+// A failure that the cluster cannot store does not count. If the quota is full and failures have used
+// their share of its reserve, the job goes to the end of the queue. A job that is larger than a
+// lowered value_bytes runs again after about a minute.
+//
 // # Crashes
 //
 // A job may be the reason why its worker has crashed. So all jobs of that worker are suspects, and

@@ -232,6 +232,9 @@ func (l *leader) setAside(ctx context.Context, job *waiter) error {
 
 	entry := jobstore.NewEntry(job.id, item)
 	edit := l.Edit(kv.Txn().If(l.held).Then(jobstore.Borrow()))
+	if !edit.Fits(entry) { // it keeps waiting, which delays no other job
+		return nil
+	}
 	edit.SetAside(entry)
 	result, err := edit.Commit(ctx)
 	if result.Succeeded {

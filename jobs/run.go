@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/api/jobstore"
 	"github.com/kith-go/kith/internal/base/retry"
+	"github.com/kith-go/kith/internal/base/wakeup"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtype"
@@ -22,6 +23,11 @@ const (
 	maxCrashes = 5
 	// opsPerRun is the most operations or conditions that the end of a run needs.
 	opsPerRun = 3
+
+	// If a failure cannot be stored, the job has no growing pause. A job that exceeds value_bytes waits
+	// for oversizePause. While the reserve is low, the worker waits for lowReservePause instead.
+	oversizePause   = time.Minute
+	lowReservePause = time.Second
 )
 
 var (
@@ -80,7 +86,15 @@ type verdict struct {
 	header jobstore.Header
 	pause  time.Duration
 	aside  bool
+	// obstacle is the limit of the cluster that keeps the failure from being stored, or "".
+	obstacle string
 }
+
+// The values of verdict.obstacle.
+const (
+	stateBytes = "state_bytes"
+	valueBytes = "value_bytes"
+)
 
 // judge returns the verdict on a job whose run has ended with this error.
 func judge(h jobstore.Header, result error, maxFailures int) verdict {
@@ -99,10 +113,11 @@ func judge(h jobstore.Header, result error, maxFailures int) verdict {
 		if h.Crashes++; h.Crashes == 1 {
 			return verdict{header: h}
 		}
-		return verdict{h, pauses.After(h.Crashes - 1), h.Crashes >= maxCrashes}
+		return verdict{header: h, pause: pauses.After(h.Crashes - 1), aside: h.Crashes >= maxCrashes}
 	}
 	h.Failures++
-	return verdict{h, retry.Jitter(pauses.After(h.Failures)), h.Failures >= maxFailures || errors.Is(result, ErrGiveUp)}
+	aside := h.Failures >= maxFailures || errors.Is(result, ErrGiveUp)
+	return verdict{header: h, pause: retry.Jitter(pauses.After(h.Failures)), aside: aside}
 }
 
 // finish commits the ends of runs, many in each transaction. Each transaction continues a copy of
@@ -159,6 +174,9 @@ func (q *queue) finishBatch(ctx context.Context, base *kv.Transaction, runs []*r
 			return err
 		case result.Succeeded:
 			q.logEnds(runs, verdicts)
+			if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.obstacle == stateBytes }) {
+				wakeup.Sleep(ctx, lowReservePause)
+			}
 			return nil
 		case result.Failed.Index < fences[0] && own:
 			runs[0].result = fmt.Errorf("a condition of Job.Txn does not hold: %v", result.Failed)
@@ -205,12 +223,31 @@ func (q *queue) addEnd(e *jobstore.Edit, r *run) (v verdict) {
 	case r.result == errCrashed && mutation.Bug(mutation.JobLostInCrash):
 		e.End(job, kithtype.JobSucceeded)
 	default:
-		v = judge(job.Header, r.result, q.failures)
-		if job.Header = v.header; v.aside {
-			e.SetAside(job)
-		} else {
-			e.Requeue(job, v.pause)
-		}
+		v = q.addFailure(e, job, r.result)
+	}
+	return v
+}
+
+// addFailure adds the verdict on a job to a transaction. If the cluster's limits have no room for the
+// verdict, the job stays as it was, and lets the other jobs pass.
+func (q *queue) addFailure(e *jobstore.Edit, job jobstore.Entry, result error) verdict {
+	v := judge(job.Header, result, q.failures)
+
+	// A lost worker always counts. Its assignments free more than that takes.
+	if e.ReserveIsLow() && result != errCrashed && result != errExpired {
+		v = verdict{header: job.Header, obstacle: stateBytes}
+	}
+
+	switch job.Header = v.header; {
+	case !e.Fits(job):
+		v = verdict{pause: retry.Jitter(oversizePause), obstacle: valueBytes}
+		e.Postpone(job, v.pause)
+	case v.obstacle == stateBytes:
+		e.MoveToEnd(job)
+	case v.aside:
+		e.SetAside(job)
+	default:
+		e.Requeue(job, v.pause)
 	}
 	return v
 }
@@ -219,6 +256,8 @@ func (q *queue) logEnds(runs []*run, verdicts []verdict) {
 	for i, v := range verdicts {
 		r := runs[i]
 		switch {
+		case v.obstacle != "":
+			q.log.Warn("a job has failed, and a limit has no room to store that", "job", r.job.ID, "error", r.result, "limit", v.obstacle)
 		case v.aside:
 			q.log.Warn("a job was set aside", "job", r.job.ID, "attempt", r.attempt(), "error", r.result)
 		case v.header.Failures > r.job.Failures:

@@ -11,9 +11,13 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// editOverhead is the number of operations that an Edit adds to those of its jobs: three counters,
-// the loan, and two of the caller.
-const editOverhead = 6
+const (
+	// editOverhead is the number of operations that an Edit adds to those of its jobs: three counters,
+	// the loan, and two of the caller.
+	editOverhead = 6
+	// failureReserve is half of what [Borrow] lends. The other half stays free for assignments.
+	failureReserve = 256 << 10
+)
 
 // Entry is a record as it was read from its key.
 type Entry struct {
@@ -39,16 +43,19 @@ type Edit struct {
 
 // facts are what a change needs to know about the cluster and the queue.
 type facts struct {
-	limits    *statepb.Limits // nil if the node has no state
-	settings  Settings
-	now       uint64 // agreed time
-	overQuota bool
+	limits   *statepb.Limits // nil if the node has no state
+	settings Settings
+	now      uint64 // agreed time
+	outcomes int64  // bytes of the queue's outcomes
+	excess   int64  // bytes of all keys beyond the cluster's quota, negative below it
 }
+
+func (f facts) maxBytes() int64 { return f.settings.limit(f.limits.GetStateBytes()) }
 
 // factsIn returns the facts for a change of the queue.
 func (q *Queue) factsIn(m *state.Machine) facts {
 	usage := m.Usage()
-	f := facts{limits: m.Limits(), now: m.EstimatedTime(), overQuota: usage.Keys >= usage.KeysQuota}
+	f := facts{limits: m.Limits(), now: m.EstimatedTime(), outcomes: q.keptBytes(m), excess: usage.Keys - usage.KeysQuota}
 	if q.settings != nil {
 		f.settings = *q.settings
 	} else {
@@ -79,7 +86,7 @@ func Borrow() kv.Op { return kv.OpGet("kith/reserve") }
 // End deletes a job, and stores its outcome. That takes two operations.
 func (e *Edit) End(job Entry, outcome kithtype.JobState) {
 	e.remove(job)
-	key, ttl := e.queue.Done(job.ID), e.settings.remember(job.Named)
+	key, ttl := e.queue.Done(job.ID), e.settings.remember(job.Named, e.outcomes > e.maxBytes()/2)
 	e.Txn.Then(kv.OpSet(key, []byte(outcome), kv.TTL(ttl)))
 	e.kept[ttl] += int64(len(key) + len(outcome) + keyOverhead)
 }
@@ -103,9 +110,30 @@ func (e *Edit) revive(job Entry) {
 // SetAside stores job.Record as a job that does not run again. That takes two operations.
 func (e *Edit) SetAside(job Entry) { e.move(job, e.queue.Aside(job.ID)) }
 
+// ReserveIsLow reports whether failures have to stop using the reserve of the cluster's quota.
+func (e *Edit) ReserveIsLow() bool { return e.excess >= failureReserve }
+
+// MoveToEnd makes a job the youngest of its queue. That takes two operations, and no room.
+func (e *Edit) MoveToEnd(job Entry) {
+	e.Txn.Then(kv.OpDelete(job.Item.Key))
+	e.move(job, job.Item.Key)
+}
+
+// Fits reports whether job.Record can be stored. That is so unless value_bytes was lowered.
+func (e *Edit) Fits(job Entry) bool {
+	job.Error = "" // encode shortens it as needed
+	return len(Encode(job.Header))+1+len(job.Args) <= int(e.limits.GetValueBytes())
+}
+
+// Postpone delays a job without storing its record. That takes one operation.
+func (e *Edit) Postpone(job Entry, pause time.Duration) {
+	e.Txn.If(kv.IfRevision(kv.Revision(job.Item.Revision)).Of(job.Item.Key))
+	e.Txn.Then(kv.OpSet(e.queue.Wait(job.ID), nil, kv.TTL(pause)))
+}
+
 func (e *Edit) move(job Entry, to string) {
 	limit := int(e.limits.GetValueBytes())
-	if e.overQuota { // errors must not use up the reserve
+	if e.excess >= 0 { // errors must not use up the reserve
 		limit = min(limit, len(job.Item.Value)+headerRoom/4)
 	}
 	value := job.encode(limit)

@@ -152,11 +152,11 @@ func (q *Queue) add(txn *kv.Transaction, a Addition, checkRoom bool) (id string,
 
 	var f facts
 	r := room{needed: q.cost(id, value)}
-	look := func(m *state.Machine) { f, r.records, r.kept = q.factsIn(m), q.recordBytes(m), q.keptBytes(m) }
+	look := func(m *state.Machine) { f, r.records = q.factsIn(m), q.recordBytes(m) }
 	if q.replica.View(look) != nil { // before the node has a state, the default limits apply
 		look(state.New())
 	}
-	r.limit = f.settings.limit(f.limits.GetStateBytes())
+	r.limit, r.kept = f.maxBytes(), f.outcomes
 
 	if most := int(f.limits.GetValueBytes()) - headerRoom - (len(value) - len(a.Args)); len(a.Args) > most {
 		return "", r, fmt.Errorf("%w: the arguments have %d bytes, and the limit value_bytes leaves room for %d",

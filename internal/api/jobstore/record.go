@@ -118,13 +118,19 @@ type Settings struct {
 // limit returns the limit of the queue in a cluster with this quota.
 func (s Settings) limit(quota uint64) int64 { return cmp.Or(s.MaxBytes, int64(quota/8)) }
 
-// remember returns how long the outcome of a job lasts.
-func (s Settings) remember(named bool) time.Duration {
-	d := cmp.Or(time.Duration(s.RememberMs)*time.Millisecond, time.Hour)
+// remember returns how long the outcome of a job lasts. In a queue that is crowded with outcomes, new
+// ones last shorter, so that they leave room for jobs. A time that the user has chosen for IDs holds.
+func (s Settings) remember(named, crowded bool) time.Duration {
+	withID, withoutID := time.Hour, time.Minute
+	if crowded {
+		withID, withoutID = time.Minute, 5*time.Second
+	}
+
+	d := cmp.Or(time.Duration(s.RememberMs)*time.Millisecond, withID)
 	if named {
 		return d
 	}
-	return min(d, time.Minute)
+	return min(d, withoutID)
 }
 
 // Stored are the types whose JSON is the value of a key.
