@@ -234,8 +234,8 @@ func (s *shell) checkList(node string, want expected) {
 	}
 }
 
-// checkProgramData reads the journal and the hub that testdata/stored has written. A browser with
-// an old ID gets the later events or a reload, and never a gap.
+// checkProgramData reads the journal, the hub and the jobs that testdata/stored has written. A browser
+// with an old ID gets the later events or a reload, and never a gap.
 func (s *shell) checkProgramData(want expected) {
 	s.t.Helper()
 	if want.EventID == "" {
@@ -246,6 +246,15 @@ func (s *shell) checkProgramData(want expected) {
 	got, err := s.try("stored", "read", want.EventID)
 	if err != nil || got != "1 2 1\nsecond\nthird\nnew\n" && got != "1 2 1\nreload\nnew\n" {
 		s.t.Errorf("the program prints %q, %v", got, err)
+	}
+
+	// Releases have jobs from 0.14.0 on.
+	if slices.ContainsFunc(want.Keys, func(e entry) bool { return strings.HasPrefix(e.Key, "kith/jobs/") }) {
+		const states = "succeeded true\ncanceled true\nset-aside true\nwaiting true\ndelayed true\n"
+		const runs = "ran waiting\nran delayed\nran without an ID\nran set-aside\n"
+		if got, err := s.try("stored", "jobs"); err != nil || got != states+runs {
+			s.t.Errorf("for its jobs, the program prints %q, %v", got, err)
+		}
 	}
 }
 

@@ -1,13 +1,16 @@
 // Command stored writes or reads the data that only a program can have: a journal with records after its snapshot,
-// and a hub of package live. testdata/make-state builds it with a release, and the tests with this source.
+// a hub of package live, and a queue of jobs. testdata/make-state builds it with a release, and the tests with this
+// source.
 //
 //	stored write      prints the ID of the hub's first event, and ends as in a crash
 //	stored read ID    prints the journal's counts, and the events that a browser gets after ID
+//	stored jobs       prints the states of the jobs, and then runs those that have not ended
 package main
 
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"log"
@@ -15,8 +18,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/jobs"
 	"github.com/kith-go/kith/live"
 	"github.com/kith-go/kith/shard"
 )
@@ -34,6 +39,12 @@ var large = strings.Repeat("x", 4<<10)
 func main() {
 	ctx := context.Background()
 	node := must(kith.Start(ctx, kith.Config{Name: "stored", PeersPath: "peers.json", Observer: true}))
+	queue := jobs.New[string](node, "mails", jobs.Options{Remember: 24 * time.Hour})
+	if os.Args[1] == "jobs" {
+		runJobs(ctx, queue)
+		return
+	}
+
 	hub := must(live.New(node, "news"))
 	publish := func(data string) { check(hub.Publish(ctx, live.Event{Topics: []string{"all"}, Data: data})) }
 
@@ -46,6 +57,7 @@ func main() {
 	add := func(key string) int { return must(shard.Do[int](ctx, set, "key", key)) }
 
 	if os.Args[1] == "write" {
+		addJobs(ctx, queue)
 		for _, key := range []string{large, "a", "b", "a"} {
 			add(key)
 		}
@@ -70,6 +82,51 @@ func main() {
 		if fmt.Println(data); data == "new" {
 			return
 		}
+	}
+}
+
+// addJobs leaves a job in each state but running. Its ID is that state, and so are its arguments.
+func addJobs(ctx context.Context, queue *jobs.Queue[string]) {
+	add := func(id string, option jobs.Option) string { return must(queue.Add(ctx, id, jobs.ID(id), option)) }
+	stop := work(ctx, queue, func(_ context.Context, j *jobs.Job[string]) error {
+		if j.ID == "set-aside" {
+			return jobs.ErrGiveUp
+		}
+		return nil
+	})
+	check(queue.Wait(ctx, add("succeeded", nil)))
+	if err := queue.Wait(ctx, add("set-aside", nil)); !errors.Is(err, jobs.ErrSetAside) {
+		log.Fatal("the job was not set aside: ", err)
+	}
+	stop()
+
+	check(queue.Cancel(ctx, add("canceled", nil)))
+	add("waiting", jobs.Limit("customer", 2))
+	add("delayed", jobs.Delay(24*time.Hour))
+	must(queue.Add(ctx, "without an ID"))
+}
+
+func runJobs(ctx context.Context, queue *jobs.Queue[string]) {
+	for _, id := range []string{"succeeded", "canceled", "set-aside", "waiting", "delayed"} {
+		_, err := queue.Add(ctx, id, jobs.ID(id))
+		fmt.Println(must(queue.Get(ctx, id)).State, errors.Is(err, jobs.ErrExists))
+	}
+
+	check(errors.Join(queue.Retry(ctx, "delayed"), queue.Retry(ctx, "set-aside")))
+	defer work(ctx, queue, func(_ context.Context, j *jobs.Job[string]) error {
+		fmt.Println("ran", j.Args)
+		return nil
+	})()
+	check(queue.Wait(ctx, "set-aside")) // it is the last one
+}
+
+// work starts a worker with one slot.
+func work(ctx context.Context, queue *jobs.Queue[string], fn func(context.Context, *jobs.Job[string]) error) (stop func()) {
+	worker, ended := queue.Worker(1, fn), make(chan error)
+	go func() { ended <- worker.Run(ctx) }()
+	return func() {
+		worker.Stop()
+		check(<-ended)
 	}
 }
 
