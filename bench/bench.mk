@@ -12,7 +12,7 @@ bench: tools
 # Runs all benchmarks, in under an hour, and rewrites the figures of docs/design/performance.md and
 # README.md. ARGS=kv repeats one suite; see bench/performance.
 .PHONY: performance
-performance: tools bench-redis
+performance: tools bench-redis bench-postgres
 	@{ [ -e /usr/share/java/zookeeper.jar ] && /usr/bin/python3 -c 'import celery, redis'; } 2>/dev/null || \
 		./.ci/install zookeeper python3-celery python3-redis || \
 		echo "ZooKeeper and Celery could not be installed: the suites lock and call will be incomplete"
@@ -69,6 +69,11 @@ bench-web: bench-redis
 bench-live: bench-redis
 	cd bench && CGO_ENABLED=0 $(GO) run ./web/live $(or $(ARGS),-time 1s -rounds 6)
 
+# Compares jobs with JetStream, asynq and river, in seven minutes. ARGS=-quick is a smoke test.
+.PHONY: bench-jobs
+bench-jobs: bench-redis bench-postgres
+	cd bench && CGO_ENABLED=0 $(GO) run ./jobs $(or $(ARGS),-time 600ms -rounds 5)
+
 # Measures locks beside bulk writes, retries and listers, in three minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-overload
 bench-overload:
@@ -95,3 +100,9 @@ bench-growth:
 bench-redis:
 	@[ -x bin/redis/bin/redis-server ] || micromamba create -q -y -p "$$PWD/bin/redis" -c conda-forge 'redis-server=8' || \
 		echo "Redis 8 could not be installed with micromamba: the benchmarks use the redis-server in PATH"
+
+# For river in bench/jobs.
+.PHONY: bench-postgres
+bench-postgres:
+	@[ -x bin/postgres/bin/postgres ] || micromamba create -q -y -p "$$PWD/bin/postgres" -c conda-forge 'postgresql=18' || \
+		echo "PostgreSQL 18 could not be installed with micromamba: bench/jobs uses the one in /usr/lib/postgresql"

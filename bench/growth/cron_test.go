@@ -9,7 +9,7 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-var jobs = []operation{
+var schedules = []operation{
 	{
 		name:  "cron: `Add` n jobs",
 		usual: 10,

@@ -66,7 +66,7 @@ func selected(t *testing.T) []operation {
 		t.Fatalf("-only: %v", err)
 	}
 
-	all := slices.Concat(keys, watches, locks, groups, sessions, services, jobs, messages, shards, journals, cluster)
+	all := slices.Concat(keys, watches, locks, groups, sessions, services, schedules, queues, messages, shards, journals, cluster)
 	all = slices.DeleteFunc(all, func(op operation) bool { return !pattern.MatchString(op.name) })
 	if len(all) == 0 {
 		t.Fatalf("-only: no row matches %q", *only)

@@ -49,7 +49,7 @@ func run(ctx context.Context, args []string) (err error) {
 
 	return b.Run(ctx, "jobs", func(dir string, s *harness.Supervisor) error {
 		b.stateDir, b.supervisor = dir, s
-		if err := harness.Describe(os.Stdout, b.Dir, software, "see the documentation of bench/jobs"); err != nil {
+		if err := harness.Describe(os.Stdout, b.Dir, software, "see the documentation of bench/jobs; only adds have latencies"); err != nil {
 			return err
 		}
 

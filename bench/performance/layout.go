@@ -21,6 +21,7 @@ type row struct {
 // rivalNames maps the names in the output of the suites to those in the documents.
 var rivalNames = map[string]string{
 	"alone":      "kith alone",
+	"asynq":      "asynq",
 	"baseline":   baselineName,
 	"binary":     "binary head",
 	"bare":       "the bare handler",
@@ -43,6 +44,7 @@ var rivalNames = map[string]string{
 	"puts":       "fenced puts",
 	"request":    "`Request`",
 	"ring":       "ring",
+	"river":      "river",
 	"same-keys":  "puts of the same keys",
 	"sound":      "kith with sound disks",
 	"tcp":        "TCP",
@@ -51,6 +53,7 @@ var rivalNames = map[string]string{
 	"zookeeper":  "ZooKeeper",
 
 	"bare-binary":    "head, no envelope",
+	"nats-defaults":  "NATS, defaults",
 	"own-puts":       "kith's puts",
 	"redis":          "Redis, durable",
 	"redis-defaults": "Redis, defaults",
@@ -62,6 +65,20 @@ var (
 	callCallers  = []int{1, 16, 64}
 	smallCallers = []int{1, 64, 512} // of small messages
 	largeCallers = []int{1, 8}
+	jobSlots     = []int{1, 16, 256}
+)
+
+// These rows are in two tables each, because four rivals are too many for one.
+var (
+	jobRates = []row{
+		{label: emptyJobs, figure: emptyJobs, callers: jobSlots},
+		{label: "jobs of 10 ms", figure: "jobs of 10 ms", callers: []int{16, 256}},
+		{label: "`Add`", figure: "adds", callers: []int{64}},
+	}
+	jobDelays = []row{
+		{label: "from `Add` to the start, p50", figure: "add to start, p50"},
+		{label: "p99", figure: "add to start, p99"},
+	}
 )
 
 // tables lists the tables of the documents.
@@ -147,8 +164,24 @@ var tables = []table{
 	{"forwarded requests", "forward", []string{"proxy"}, []row{
 		{label: "forwarded requests", figure: "forwarded requests", callers: []int{64}},
 	}},
+	{"jobs", "jobs", []string{"nats", "river"}, jobRates},
+	{"job delays", "jobs", []string{"nats", "river"}, jobDelays},
+	{"job kills", "jobs-kills", []string{"nats", "river", "asynq"}, []row{
+		{label: "worker killed until its job runs again", figure: "worker killed to next run"},
+	}},
 
 	// These are in bench/README.md.
+	{"jobs without syncs", "jobs", []string{"nats-defaults", "asynq"}, jobRates},
+	{"job delays without syncs", "jobs", []string{"nats-defaults", "asynq"}, jobDelays},
+	{"job transactions", "jobs", nil, []row{
+		{label: "empty jobs, 1 slot", figure: perJob + "empty jobs c=1"},
+		{label: "empty jobs, 256 slots", figure: perJob + "empty jobs c=256"},
+		{label: "jobs of 10 ms, 16 slots", figure: perJob + "jobs of 10 ms c=16"},
+		{label: "jobs with a write in `Job.Txn`, 16 slots", figure: writingJobs},
+	}},
+	{"job restarts", "jobs-kills", nil, []row{
+		{label: "worker killed and restarted, until its job runs again", figure: "worker killed and restarted to next run"},
+	}},
 	{"libraries", "kv", []string{"dragonboat", "hashicorp"}, []row{
 		{label: "puts at the leader", figure: "puts leader", callers: []int{16, 256}},
 	}},
@@ -220,6 +253,10 @@ const (
 	stopFollower = "stop of an idle follower"
 	stopObserver = "stop of an idle observer"
 	killedMember = "killed server dropped from the members"
+
+	emptyJobs   = "empty jobs"
+	perJob      = "transactions per job, "
+	writingJobs = perJob + "jobs with a write c=16"
 
 	dealerRequests  = "DEALER requests"
 	subPublications = "SUB publications 1 to 8"
@@ -368,6 +405,9 @@ var goals = []target{
 	{"etcd", "adds to one key", []int{64}, []float64{400}},
 	{"redis", "adds to one key", []int{64}, []float64{2}},
 	{"baseline", "heap of 100000 session keys", nil, []float64{0.91}},
+	{"nats", emptyJobs, jobSlots, []float64{2, 2, 2}},
+	{"nats-defaults", emptyJobs, jobSlots, []float64{1, 1, 1}},
+	{"river", emptyJobs, jobSlots, []float64{2, 2, 2}},
 }
 
 // ceiling is a value that a figure of kith stays below in all releases.
@@ -380,6 +420,7 @@ var ceilings = []ceiling{
 	{putAllocations, figure{value: 26}},
 	{handoverGrowth, figure{value: 2}},
 	{watchersMemory, figure{value: 40, unit: "MiB"}},
+	{writingJobs, figure{value: 1.2}},
 	{floodOfOne, figure{value: 0.02}},
 	{floodOfMany, figure{value: 0.02}},
 	// Ten times as many cost ten times as much; tables that double in size add a little.

@@ -152,6 +152,23 @@ var suites = []suite{
 		limit: 4 * time.Minute,
 	},
 	{
+		name:      "jobs",
+		selection: []string{"-kills", "0"},
+		short:     "-time 600ms -rounds 5",
+		long:      "-time 2s -rounds 9",
+		smoke:     "-quick",
+		limit:     10 * time.Minute,
+	},
+	{
+		name:      "jobs-kills",
+		dir:       "jobs",
+		selection: []string{"-only", "killed"},
+		short:     "-kills 1",
+		long:      "-kills 3",
+		smoke:     "-kills 1",
+		limit:     6 * time.Minute,
+	},
+	{
 		name:  "change",
 		short: "-size 64 -rate 2000 -edits 50 -starts 5 -rounds 1",
 		long:  "-size 1024 -rate 2000 -edits 50 -starts 15 -rounds 3",
