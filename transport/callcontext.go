@@ -16,7 +16,7 @@ type callContext struct {
 	err       error           // result of Err while inner is nil
 	inner     context.Context // nil until it is needed
 	cancel    context.CancelFunc
-	abandoned time.Time // see abandon
+	abandoned *time.Time // see abandon; a pointer keeps calls small
 }
 
 // Deadline implements context.Context.
@@ -37,7 +37,7 @@ func (c *callContext) Err() error {
 	if c.inner != nil {
 		return c.inner.Err()
 	}
-	if c.err == nil && !c.deadline.IsZero() && !time.Now().Before(c.deadline) {
+	if c.err == nil && !c.deadline.IsZero() && time.Until(c.deadline) <= 0 { // reads one clock, and Now two
 		c.err = context.DeadlineExceeded
 	}
 	if c.err == nil {
@@ -65,7 +65,7 @@ func (c *callContext) standard() context.Context {
 // abandon is like end, but also records when the caller gave up.
 func (c *callContext) abandon() {
 	c.mu.Lock()
-	c.abandoned = time.Now()
+	c.abandoned = new(time.Now())
 	c.mu.Unlock()
 	c.end()
 }
@@ -78,7 +78,10 @@ func (c *callContext) endedAt() time.Time {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.abandoned
+	if c.abandoned == nil {
+		return time.Time{}
+	}
+	return *c.abandoned
 }
 
 // end cancels the context.

@@ -46,7 +46,7 @@ func TestFollowHandlers(t *testing.T) {
 
 			got := map[string]int{}
 			for _, subject := range []string{"a", "b", "c"} {
-				if found, _ := (&search{m: h.Messenger, subject: subject}).appendCandidates(nil); len(found) > 0 {
+				if found, _ := (&search{m: h.Messenger, subject: subject}).appendCandidates(nil, nil); len(found) > 0 {
 					got[subject] = found[0].priority
 				}
 			}

@@ -20,12 +20,19 @@ type lane struct {
 	ordered int
 }
 
+// queueTimes is the history of a call that had to wait.
+type queueTimes struct {
+	queued  time.Time
+	started time.Time // zero if its handler does not run
+	left    time.Time // when the caller gave up; zero if it did not
+}
+
 func (l *lane) push(c *call) {
 	if l.order == nil {
 		l.order = new(fair.Order)
 	}
 
-	c.queued = time.Now()
+	c.wait = &queueTimes{queued: time.Now()}
 	l.waiting.push(c)
 	if c.id == 0 {
 		l.ordered = l.waiting.len()
@@ -35,18 +42,18 @@ func (l *lane) push(c *call) {
 // learn reports to l.order how a queued call has ended: it was answered, or its caller gave up.
 func (l *lane) learn(c *call) {
 	switch {
-	case !c.left.IsZero():
-		l.order.GaveUp(c.queued, c.started, c.left)
+	case !c.wait.left.IsZero():
+		l.order.GaveUp(c.wait.queued, c.wait.started, c.wait.left)
 		l.cancels = c.deadline.IsZero()
-	case !c.started.IsZero():
-		l.order.Answered(c.queued, c.started, time.Now())
+	case !c.wait.started.IsZero():
+		l.order.Answered(c.wait.queued, c.wait.started, time.Now())
 	}
 }
 
 // next returns the index of the call to serve. A canceled call at the front is never passed over,
 // because refusing it takes no time.
 func (l *lane) next(now time.Time) int {
-	i := l.order.Next(l.waiting.len(), func(i int) time.Time { return l.waiting.at(i).queued }, now)
+	i := l.order.Next(l.waiting.len(), func(i int) time.Time { return l.waiting.at(i).wait.queued }, now)
 	if i == 0 || l.ordered > 0 || l.waiting.peek().Err() != nil {
 		return 0
 	}
@@ -58,7 +65,7 @@ func (l *lane) takeAt(i int, now time.Time) *call {
 	c := l.waiting.removeAt(i)
 	l.ordered = max(l.ordered-1, 0)
 	if !c.overtaken && c.Err() == nil {
-		c.started = now
+		c.wait.started = now
 	}
 	return c
 }
@@ -81,7 +88,7 @@ func (l *lane) isPatient(c *call) bool {
 	if c.deadline.IsZero() {
 		return !l.cancels
 	}
-	return l.order.IsPatient(c.deadline.Sub(c.queued))
+	return l.order.IsPatient(c.deadline.Sub(c.wait.queued))
 }
 
 // remove takes out the waiting calls that match, and returns them.
@@ -94,7 +101,7 @@ func (l *lane) remove(match func(*call) bool) (removed []*call) {
 			continue
 		}
 
-		c.left = c.endedAt()
+		c.wait.left = c.endedAt()
 		l.learn(c)
 		removed = append(removed, c)
 		if i < ordered {

@@ -21,12 +21,7 @@ func (s *search) appendFromMesh(all []candidate) ([]candidate, findings) {
 	m.followHandlers()
 
 	found := findings{complete: true}
-	for _, value := range m.peers.Range {
-		p := value.(*Peer)
-		if p.name == m.self.Name {
-			continue
-		}
-
+	for _, p := range m.layout.Load().hubs { // in a full mesh, all listed peers
 		c := p.conn.Load()
 		if c == nil {
 			found.complete = found.complete && p.Status().State == Unknown

@@ -45,6 +45,12 @@ func (c *call) memory() int { return callOverhead + len(c.request.Subject) + len
 
 // serveClient starts a client's request, or makes it wait. It does not block.
 func (c *peerConn) serveClient(h head, body []byte) error {
+	plain := h.kind == kindPlainRequest
+	var to target
+	if plain {
+		to = h.cutTarget()
+	}
+
 	var r *call
 	s := c.m.services.find(h.subject)
 	if s != nil {
@@ -52,7 +58,7 @@ func (c *peerConn) serveClient(h head, body []byte) error {
 	} else {
 		r = c.newCall(string(h.subject), h, body)
 	}
-	r.plain = h.kind == kindPlainRequest
+	r.plain, r.target = plain, to
 
 	p := &c.pacer
 	p.mu.Lock()
@@ -96,7 +102,8 @@ func (c *call) dismiss(s status, text string) {
 // chargeLocked charges a request, if it fits into the budget. On an idle connection any request fits.
 func (p *pacer) chargeLocked(r *call) bool {
 	conn, budget := r.conn.conn, r.conn.m.config.Limits.Backlog
-	charge := r.memory() + r.conn.m.replySizes.of(r.function(), budget/unknownShare)
+	r.replySize = r.conn.m.replySizes.find(r.function())
+	charge := r.memory() + r.replySize.or(budget/unknownShare)
 
 	room := budget - p.charged - charge
 	if p.started == 0 {

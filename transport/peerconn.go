@@ -306,7 +306,7 @@ func (c *peerConn) sendEncoded(class Class, p Packet) error {
 // countedPeer returns the peer in whose statistics this connection counts, or nil. A node can connect
 // before it is listed.
 func (c *peerConn) countedPeer() *Peer {
-	if c.peer != nil {
+	if c.peer != nil || c.isFromClient() {
 		return c.peer
 	}
 	return c.m.peerBehind(c.remote)

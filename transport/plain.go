@@ -34,38 +34,60 @@ const (
 	plainOK = "ok"
 )
 
+// target is the receiver of a request, as an option of a plain request names it. The zero value means any node.
+type target struct {
+	kind targetKind
+	name string
+}
+
+type targetKind uint8
+
+const (
+	toAny targetKind = iota
+	toNode
+	toLeader
+	toShard
+)
+
+// cutTarget removes the only header of a plain request, and returns it.
+func (h *head) cutTarget() (t target) {
+	for option, name := range h.eachHeader {
+		switch {
+		case len(name) == 0:
+		case string(option) == "node":
+			t = target{toNode, string(name)}
+		case string(option) == leaderHeader:
+			t = target{toLeader, string(name)}
+		case string(option) == "shard":
+			t = target{toShard, string(name)}
+		}
+	}
+	h.headers = nil
+	return t
+}
+
 // startPlain passes a plain request to s, the service of its subject, or to the router. s may be nil.
 func (c *call) startPlain(s *service) error {
 	if c.deadline.IsZero() {
 		c.deadline = time.Now().Add(plainTimeout)
 	}
-	if s == nil || s.handler == nil || !c.isForOwnHandler() {
+	if s == nil || s.handler == nil || !c.isFor(s) {
 		c.toRouter()
 		return nil
 	}
-	c.leaderOf = c.request.Header[leaderHeader]
 
 	defer c.conn.expireAt(c.deadline) // deferred, so that the timer can find the request
 	return c.admit(s)
 }
 
-// isForOwnHandler reports whether the router would first ask this node for a plain request. It does not block.
-func (c *call) isForOwnHandler() bool {
-	m, options := c.conn.m, c.request.Header
-	if group := options[leaderHeader]; group != "" && len(options) == 1 {
-		return m.knownLeader(group) == m.self.Name
+// isFor reports whether the router would first ask this node's service for a plain request. It does
+// not block.
+func (c *call) isFor(own *service) bool {
+	m := c.conn.m
+	if c.target.kind == toLeader {
+		return m.knownLeader(c.target.name) == m.self.Name
 	}
-	return len(options) == 0 && m.prefersOwn(c.request.Subject)
-}
-
-// handlersRequest returns the request as its handler sees it. Only the router sees the options of a
-// plain request.
-func (c *call) handlersRequest() Message {
-	request := c.request
-	if c.plain && c.service != c.conn.m.router {
-		request.Header = nil
-	}
-	return request
+	return c.target.kind == toAny && m.prefersOwn(own)
 }
 
 // toRouter passes a plain request to the router, or refuses it. It does not block.
@@ -85,11 +107,11 @@ func (c *peerConn) answerPlain(r *call, err error) {
 	c.unflushed.note(c.m)
 }
 
-// prefersOwn reports whether Call would ask this node's handler of a subject at once. It does not block.
-func (m *Messenger) prefersOwn(subject string) bool {
+// prefersOwn reports whether Call would ask this node's service at once. It does not block.
+func (m *Messenger) prefersOwn(own *service) bool {
 	var space [8]candidate
-	s := search{m: m, subject: subject}
-	all, found := s.appendCandidates(space[:0])
+	s := search{m: m, subject: own.subject}
+	all, found := s.appendCandidates(space[:0], own)
 	return len(all) > 0 && !found.early && withLowestPriority(all)[0].load == ownLoad
 }
 
@@ -107,7 +129,7 @@ func (c *call) takePlain(p *packet) bool {
 
 	err := decodeError(head{value: p.value, subject: []byte(p.subject)}, p.body)
 	if c.service != c.conn.m.router && (callOptions{}).mayRetry(err) {
-		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size, plain: true}
+		again := &call{conn: c.conn, id: c.id, request: c.request, size: c.size, plain: true, target: c.target}
 		again.parent, again.deadline = c.parent, c.deadline
 		again.charge.Store(c.charge.Swap(0))
 		again.toRouter()
@@ -119,17 +141,17 @@ func (c *call) takePlain(p *packet) bool {
 
 // route is the handler of the router. The subject of its reply is the status.
 func (m *Messenger) route(ctx context.Context, r Message) (reply Message, err error) {
-	switch node, set := r.Header["node"], r.Header["shard"]; {
+	switch to := m.routedCall(ctx).target; {
 	case !m.awaitRoutes(ctx):
 		err = notDone(ErrUnreachable, "%s is starting", m.self.Name)
-	case node != "":
-		reply, err = m.Request(ctx, node, r.Subject, r.Body)
-	case set == "":
-		reply, err = m.Call(ctx, r.Subject, r.Body, LeaderOf(r.Header[leaderHeader]))
+	case to.kind == toNode:
+		reply, err = m.Request(ctx, to.name, r.Subject, r.Body)
+	case to.kind != toShard:
+		reply, err = m.Call(ctx, r.Subject, r.Body, LeaderOf(to.name))
 	case m.config.Shard != nil:
-		reply, err = m.config.Shard(ctx, set, r.Subject, r.Body)
+		reply, err = m.config.Shard(ctx, to.name, r.Subject, r.Body)
 	default:
-		err = outcome.With("call shard", set, errors.ErrUnsupported, outcome.NotDone)
+		err = outcome.With("call shard", to.name, errors.ErrUnsupported, outcome.NotDone)
 	}
 
 	if reply.Subject = plainOK; err != nil {

@@ -22,50 +22,67 @@ type function struct {
 
 // function returns the function that a client's request calls.
 func (c *call) function() function {
-	if set := c.request.Header["shard"]; c.plain && set != "" {
-		return function{name: set, isSet: true}
+	if c.target.kind == toShard {
+		return function{name: c.target.name, isSet: true}
 	}
 	return function{name: c.request.Subject}
 }
 
-// replySizes remembers the recent size of each function's replies to clients, in bytes. A size rises
-// at once, and falls slowly. The zero value is ready for concurrent use.
-type replySizes struct {
-	mu     sync.RWMutex
-	recent map[function]*atomic.Int64
+// noteReplySize records the size of the reply to a client's request.
+func (c *call) noteReplySize(size int) {
+	if c.replySize != nil {
+		c.replySize.note(size)
+	} else {
+		c.conn.m.replySizes.note(c.function(), size)
+	}
 }
 
-func (r *replySizes) find(f function) *atomic.Int64 {
+// replySize is the recent size of a function's replies to clients, in bytes. It rises at once, and
+// falls slowly. It is safe for concurrent use.
+type replySize struct{ bytes atomic.Int64 }
+
+// or returns the size, or unknown if s is nil.
+func (s *replySize) or(unknown int) int {
+	if s == nil {
+		return unknown
+	}
+	return int(s.bytes.Load())
+}
+
+func (s *replySize) note(size int) {
+	before := s.bytes.Load()
+	if after := max(int64(size), before-before/sizeDecay); after != before {
+		s.bytes.Store(after) // a concurrent update may be lost, which the next reply corrects
+	}
+}
+
+// replySizes has the replySize of each function. The zero value is ready for concurrent use.
+type replySizes struct {
+	mu     sync.RWMutex
+	recent map[function]*replySize
+}
+
+// find returns nil if the function has not replied yet.
+func (r *replySizes) find(f function) *replySize {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.recent[f]
 }
 
-// of returns the recent size of a function's replies, or unknown if it has not replied yet.
-func (r *replySizes) of(f function, unknown int) int {
-	if recent := r.find(f); recent != nil {
-		return int(recent.Load())
-	}
-	return unknown
-}
-
 // note records the size of a reply.
 func (r *replySizes) note(f function, size int) {
 	if recent := r.find(f); recent != nil {
-		before := recent.Load()
-		if after := max(int64(size), before-before/sizeDecay); after != before {
-			recent.Store(after) // a concurrent update may be lost, which the next reply corrects
-		}
+		recent.note(size)
 		return
 	}
 
-	recent := new(atomic.Int64)
-	recent.Store(int64(size))
+	recent := new(replySize)
+	recent.note(size)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.recent == nil || len(r.recent) >= maxReplySizes {
-		r.recent = map[function]*atomic.Int64{}
+		r.recent = map[function]*replySize{}
 	}
 	r.recent[f] = recent
 }

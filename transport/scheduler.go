@@ -64,7 +64,7 @@ func (s *scheduler) enqueue(c *call) bool {
 func (s *scheduler) finish(c *call) {
 	s.running--
 	c.lane.running--
-	if !c.queued.IsZero() {
+	if c.wait != nil {
 		c.lane.learn(c)
 	}
 }

@@ -89,7 +89,7 @@ func (s *search) next(ctx context.Context) (string, error) {
 			return "", canceled(ctx, outcome.NotDone)
 		}
 
-		all, found := s.appendCandidates(space[:0])
+		all, found := s.appendCandidates(space[:0], s.m.services.find([]byte(s.subject)))
 		state := searchState{
 			findings:      found,
 			hasCandidates: len(all) > 0,
@@ -123,10 +123,10 @@ func (s *search) waited() time.Duration {
 	return waited - s.m.late.Allow(0, late.RoundTrip)
 }
 
-// appendCandidates appends the nodes that handle the subject, were not asked and are not down.
-func (s *search) appendCandidates(all []candidate) ([]candidate, findings) {
+// appendCandidates appends the nodes that handle the subject, were not asked and are not down. The
+// argument own is this node's service of the subject, or nil.
+func (s *search) appendCandidates(all []candidate, own *service) ([]candidate, findings) {
 	m := s.m
-	own := m.services.find([]byte(s.subject))
 	if own != nil && own.handler != nil && !s.hasAsked(m.self.Name) {
 		all = append(all, candidate{name: m.self.Name, priority: own.priority, load: ownLoad, state: Up})
 	}

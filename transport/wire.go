@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"unicode/utf8"
 )
@@ -135,7 +134,13 @@ func (p packet) appendHead(dst []byte) ([]byte, error) {
 		dst = appendText(appendText(dst, leaderHeader), p.leaderOf)
 	}
 	if len(p.header) > 0 {
-		for _, name := range slices.Sorted(maps.Keys(p.header)) {
+		names := make([]string, 0, 8) // on the stack
+		for name := range p.header {
+			names = append(names, name)
+		}
+		slices.Sort(names)
+
+		for _, name := range names {
 			value := p.header[name]
 			if name == "" || len(name)+len(value) > MaxHead || !utf8.ValidString(name) || !utf8.ValidString(value) {
 				return dst[:start], fmt.Errorf("kith: invalid header %.40q: empty name, not UTF-8, or too large", name)
@@ -203,13 +208,31 @@ func (h head) header() Header {
 		return nil
 	}
 	out := Header{}
-	for rest := h.headers; len(rest) > 0; {
-		var name, value []byte
-		name, rest = cutText(rest)
-		value, rest = cutText(rest)
+	for name, value := range h.eachHeader {
 		out[string(name)] = string(value)
 	}
 	return out
+}
+
+// find returns the value of one header, or nil, without the cost of a map.
+func (h head) find(name string) (value []byte) {
+	for n, v := range h.eachHeader {
+		if string(n) == name {
+			value = v
+		}
+	}
+	return value
+}
+
+// eachHeader yields the name and the value of each header.
+func (h head) eachHeader(yield func(name, value []byte) bool) {
+	for rest := h.headers; len(rest) > 0; {
+		var name, value []byte
+		name, rest = cutText(rest)
+		if value, rest = cutText(rest); !yield(name, value) {
+			return
+		}
+	}
 }
 
 // cutLeaderOf removes the header of flagForLeader, and returns the group. Without the flag it returns "".

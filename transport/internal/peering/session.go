@@ -44,6 +44,10 @@ type Session struct {
 
 	client client // unused if the other end is a node
 
+	// backlog is the total of out.bytes. It is read for each request of a client, which must not wait
+	// for the handlers that queue their replies.
+	backlog atomic.Int64
+
 	mu            sync.Mutex // guards the fields below
 	out           queue
 	cause         error // why the session ended; nil until then
@@ -71,6 +75,7 @@ func (s *Session) End(cause error) {
 	if first {
 		s.cause = cause
 		s.out.discard()
+		s.noteBacklogLocked()
 	}
 	s.mu.Unlock()
 	if first {

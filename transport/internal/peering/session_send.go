@@ -67,6 +67,7 @@ func (s *Session) change(f func(*queue) error) error {
 	s.mu.Lock()
 	if s.cause == nil {
 		err = f(&s.out)
+		s.noteBacklogLocked()
 	}
 	wake := err == nil && s.out.claim()
 	s.mu.Unlock()
@@ -78,11 +79,9 @@ func (s *Session) change(f func(*queue) error) error {
 }
 
 // Backlog implements transport.Conn.
-func (s *Session) Backlog() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.out.bytes.total()
-}
+func (s *Session) Backlog() int { return int(s.backlog.Load()) }
+
+func (s *Session) noteBacklogLocked() { s.backlog.Store(int64(s.out.bytes.total())) }
 
 // ClassBacklog implements transport.ClassConn.
 func (s *Session) ClassBacklog(class transport.Class) int {
@@ -135,5 +134,6 @@ func (s *Session) Done(batch []Message) {
 	defer s.mu.Unlock()
 	if s.cause == nil {
 		s.out.done(batch)
+		s.noteBacklogLocked()
 	}
 }
