@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -105,7 +106,7 @@ func (d *deployment) run(t *testing.T) func(context.Context, *kithtest.Cluster, 
 }
 
 // Stops, kills and stalled clients delay no request of another client, and run none twice. Each
-// restart costs a socket at most one answer.
+// restart costs a socket at most one answer, and a stalled client no more memory than its budget.
 func TestRandomDeploys(t *testing.T) {
 	long.Test(t)
 	for seed := range uint64(3) {
@@ -135,12 +136,16 @@ func (d *deployment) test(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) 
 		}
 		time.Sleep(time.Second)
 
-		before, stalled := d.pictures.Load(), connect(t, c, names[chance.IntN(3)], zmtp.DEALER)
+		before, heapBefore := d.pictures.Load(), liveHeap()
+		stalled := connect(t, c, names[chance.IntN(3)], zmtp.DEALER)
 		for id := range 200 {
 			receiver := []string{"timeout=1m", "node=" + names[chance.IntN(3)]}[chance.IntN(2)]
 			sim.Must(t, send(ctx, stalled, "id", "", "picture", fmt.Sprint("stalled", round, "/", id), receiver))
 		}
 		time.Sleep(time.Duration(chance.IntN(1000)) * time.Millisecond)
+		if grown := liveHeap() - heapBefore; grown > 4*backlog { // with the buffers of the network and the nodes
+			t.Errorf("round %d: a client that does not read costs %d KiB", round, grown>>10)
+		}
 
 		if kills {
 			c.Kill(victim)
@@ -157,6 +162,14 @@ func (d *deployment) test(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) 
 		stop()
 		callers.Wait()
 	}
+}
+
+// liveHeap returns the bytes that the process uses.
+func liveHeap() int64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
 }
 
 // keepCalling makes requests until ctx ends, or the socket's node does.
