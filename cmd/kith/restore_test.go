@@ -2,18 +2,21 @@ package main
 
 import (
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/base/disk"
 	"github.com/kith-go/kith/internal/raft/statedir"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -44,6 +47,21 @@ func TestRefusedRestoreLeavesNoMark(t *testing.T) {
 		cli(t, append(args, "--dir", parent, "--yes")...).want(t, exitFailed, state)
 		wantEntries(1)
 	}
+}
+
+// A restore brings back clients that were removed since the backup, and jobs that have run since.
+func TestRestoreNamesClientsAndJobs(t *testing.T) {
+	t.Parallel()
+	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
+	srv := httptest.NewServer(httpapi.New(node, httpapi.Options{Open: true}))
+	t.Cleanup(srv.Close)
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	for _, args := range [][]string{{"clients", "add", "desk"}, {"jobs", "add", "mail", "1"}, {"jobs", "add", "mail", "2"}, {"backup", backup}} {
+		cli(t, append(args, "--api", srv.Listener.Addr().String())...).want(t, exitOK)
+	}
+	cli(t, "restore", backup, "--dir", filepath.Join(t.TempDir(), "state"), "--name", "alpha", "--yes").
+		want(t, exitOK, "admits the ZeroMQ clients desk", "2 jobs will run", "mail")
 }
 
 // A node cannot recognize a restore that it may not read, so the command has to warn.
