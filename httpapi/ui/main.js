@@ -28,6 +28,7 @@ const firstRows = 50;
  * state is what the page knows. lost is why the agent does not answer, updated when it last did. noticed is when the stream last had an event,
  * and recalled when the page last asked for all of them. confirmed is when a majority last confirmed a read, and unconfirmed whether the
  * latest one has failed. totals has the counts of sections, which the page last asked for at the time and the revision in counted.
+ * attended is whether the visitor has used the page since then.
  */
 const state = { events: [], lost: "", updated: undefined, noticed: 0, recalled: 0, totals: {}, counted: { time: 0 } };
 const pages = new Map(); // the lists of sections, which keep their prefix and rows while a detail is open
@@ -79,19 +80,25 @@ function isDue({ section, loaded, error }) {
 	return !section.scans || !loaded || error || loaded.revision !== state.status.consensus.revision || Date.now() - loaded.time > countEvery;
 }
 
-/** countAll updates the counts of the tabs that are not shown. */
+/** countAll updates the counts of the tabs that are not shown. That scans all jobs, so a page that nobody uses drops outdated counts instead. */
 function countAll(signal) {
 	const { revision } = state.status.consensus;
 	if (revision === state.counted.revision || Date.now() - state.counted.time < countEvery) {
 		return;
 	}
 
-	state.counted = { revision, time: Date.now() };
-	for (const [id, section] of Object.entries(sections).filter(([, each]) => each.total && each !== current.section)) {
+	const hidden = Object.entries(sections).filter(([, each]) => each.total && each !== current.section);
+	if (!state.attended) {
+		hidden.forEach(([id]) => delete state.totals[id]);
+		return;
+	}
+
+	Object.assign(state, { counted: { revision, time: Date.now() }, attended: false });
+	for (const [id, section] of hidden) {
 		section.load({ shown: firstRows, signal }).then((data) => {
 			state.totals[id] = section.total(data);
 			draw();
-		}, () => { state.counted.revision = undefined; });
+		}, () => Object.assign(state, { counted: { time: state.counted.time }, attended: true }));
 	}
 }
 
@@ -339,7 +346,7 @@ function askToken(error) {
 function start() {
 	running?.abort();
 	running = new AbortController();
-	state.asking = false;
+	Object.assign(state, { asking: false, attended: true });
 	if (!document.hidden) {
 		follow(running.signal);
 	}
@@ -352,3 +359,6 @@ start();
 window.addEventListener("hashchange", navigate);
 document.addEventListener("redraw", draw);
 document.addEventListener("visibilitychange", start);
+for (const use of ["pointermove", "pointerdown", "keydown"]) {
+	document.addEventListener(use, () => { state.attended = true; });
+}

@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -105,19 +106,29 @@ func TestLargeCluster(t *testing.T) {
 			t.Logf("loaded in %v", time.Since(began).Round(time.Millisecond))
 		})
 	}
-	page.await(`document.querySelector("#sections [href='#jobs']").dataset.count === "100K"`)
+	const jobCount = `document.querySelector("#sections [href='#jobs']").dataset.count`
+	page.await(jobCount + ` === "100K"`)
 
+	// The state changes, and the page's clock advances by two minutes.
 	mu.Lock()
 	clear(requests)
 	mu.Unlock()
-	time.Sleep(11 * time.Second) // two rounds of polls
+	if _, err := node.KV().Set(t.Context(), "changed", nil); err != nil {
+		t.Fatal(err)
+	}
+	page.await(`((now) => Boolean(Date.now = () => now() + 120_000))(Date.now)`)
+	page.await(`!` + jobCount)
 
 	mu.Lock()
-	defer mu.Unlock()
-	t.Log(requests)
-	for path := range requests {
+	idle := maps.Clone(requests)
+	mu.Unlock()
+	t.Log(idle)
+	for path := range idle {
 		if !slices.Contains([]string{"/status", "/nodes", "/explain", "/data", "/events", "/doctor"}, path) {
 			t.Errorf("an idle page asks for %s", path)
 		}
 	}
+
+	page.run(chromedp.KeyEvent("x"))
+	page.await(jobCount + ` === "100K"`)
 }
