@@ -69,10 +69,10 @@ bench-web: bench-redis
 bench-live: bench-redis
 	cd bench && CGO_ENABLED=0 $(GO) run ./web/live $(or $(ARGS),-time 1s -rounds 6)
 
-# Compares jobs with JetStream, asynq and river, in seven minutes. ARGS=-quick is a smoke test.
+# Compares jobs with JetStream, asynq and river, in five minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-jobs
 bench-jobs: bench-redis bench-postgres
-	cd bench && CGO_ENABLED=0 $(GO) run ./jobs $(or $(ARGS),-time 600ms -rounds 5)
+	cd bench && CGO_ENABLED=0 $(GO) run ./jobs $(or $(ARGS),-time 500ms -rounds 5)
 
 # Measures locks beside bulk writes, retries and listers, in three minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-overload

@@ -1,7 +1,7 @@
 // Command jobs compares package jobs with a JetStream work queue, asynq and river. It needs Linux, and
 // "make bench-redis bench-postgres". Run it in the bench directory:
 //
-//	go run ./jobs -time 600ms -rounds 5    (seven minutes, two of them for the kills)
+//	go run ./jobs -time 500ms -rounds 5    (five minutes)
 //	go run ./jobs -quick                   (a smoke test without meaningful results)
 //
 // # Systems
@@ -18,13 +18,14 @@
 //   - asynq: Redis with its defaults and two replicas, which waits for no disk and no replica. An idle
 //     worker polls every 10 ms instead of every second.
 //   - river: one PostgreSQL server without replicas, which syncs each commit. FetchCooldown is its
-//     minimum of 1 ms instead of 100, and FetchPollInterval is 20 ms instead of a second. The pool has
-//     32 connections, shared_buffers is 512 MB, and the table is vacuumed before a worker starts.
+//     minimum of 1 ms instead of 100, and FetchPollInterval is 20 ms instead of a second. Adds without
+//     a worker keep the default, which makes them faster. The pool has 32 connections, shared_buffers is
+//     512 MB, and the table is vacuumed before a worker starts.
 //
 // # Measurements
 //
 //   - Jobs per second: a worker with 1, 16 or 256 slots, shown as callers, works off a backlog that lasts
-//     about -time. The time runs from the start of the first job until the queue has recorded all
+//     about -time. The time runs from the start of the 51st job until the queue has recorded all
 //     ends. An empty job returns at once, and the others sleep.
 //   - Transactions for each job are kith's revisions during that time. A job with a write sets a key
 //     in Job.Txn.

@@ -31,6 +31,9 @@ func (f *fill) Run(ctx context.Context, q queue) (any, error) {
 	return nil, harness.Parallel(mostSlots, len(all), func(_, i int) error { return q.add(ctx, all[i]) })
 }
 
+// warmupJobs are the first jobs of a backlog, which are not measured.
+const warmupJobs = 50
+
 // workOff runs the backlog of a fill. It fails unless each job runs once.
 type workOff struct {
 	Count, Slots int
@@ -39,8 +42,8 @@ type workOff struct {
 
 // workedOff is the result of a workOff.
 type workedOff struct {
-	Elapsed      time.Duration
-	Transactions uint64
+	Elapsed      time.Duration // without the warm-up
+	Transactions uint64        // with it
 }
 
 // ProfileName implements [harness.Profiled].
@@ -53,11 +56,13 @@ func (w *workOff) Run(ctx context.Context, q queue) (any, error) {
 		return nil, err
 	}
 
-	began := sync.OnceValue(time.Now)
+	var began time.Time
+	var started, ended atomic.Int64
 	runs, last := make([]atomic.Int32, w.Count), make(chan struct{})
-	var ended atomic.Int64
 	stop, err := q.work(ctx, w.Slots, func(a args) {
-		began()
+		if started.Add(1) == warmupJobs+1 {
+			began = time.Now()
+		}
 		runs[a.N].Add(1)
 		time.Sleep(w.Sleep)
 		if ended.Add(1) == int64(w.Count) {
@@ -73,7 +78,7 @@ func (w *workOff) Run(ctx context.Context, q queue) (any, error) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- stop() }()
 	err = awaitEmpty(ctx, q)
-	elapsed := time.Since(began())
+	elapsed := time.Since(began)
 	after, failed := transactions(q)
 	if err := errors.Join(err, failed, <-stopped); err != nil {
 		return nil, err

@@ -110,16 +110,16 @@ func (b *bench) measureBacklog(worker *harness.Child, c harness.Case, kind backl
 	s.Latency.Add(0, uint64(count)) // only the number is known
 	b.report.Add(c, s)
 	if c.System.IsKith() {
-		b.report.AddMetric("transactions per job, "+rateName(c, ""), "", c.System, float64(result.Transactions)/float64(count))
+		b.report.AddMetric("transactions per job, "+rateName(c, ""), "", c.System, float64(result.Transactions)/float64(warmupJobs+count))
 	}
 	return nil
 }
 
 func (b *bench) workOff(worker *harness.Child, c harness.Case, kind backlog, count int) (result workedOff, err error) {
-	if err := worker.Call(harness.FillTimeout, "fill", fill{count, kind.writes}, nil); err != nil {
+	if err := worker.Call(harness.FillTimeout, "fill", fill{warmupJobs + count, kind.writes}, nil); err != nil {
 		return result, err
 	}
-	err = worker.Call(b.Window+callLimit, "workOff", workOff{count, c.Callers, kind.sleep}, &result)
+	err = worker.Call(b.Window+callLimit, "workOff", workOff{warmupJobs + count, c.Callers, kind.sleep}, &result)
 	b.rates[c] = float64(count) / result.Elapsed.Seconds()
 	return result, err
 }

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -20,8 +22,11 @@ const rescueAfter = 30 * time.Second
 
 type riverQueue struct {
 	harness.NoProber
-	pool     *pgxpool.Pool
+	pool *pgxpool.Pool
+	// An insert notifies the workers once in each FetchCooldown, and PostgreSQL commits notifications one
+	// at a time. So inserter has the default cooldown, and is used unless a worker runs.
 	inserter *river.Client[pgx.Tx]
+	worker   *atomic.Pointer[river.Client[pgx.Tx]]
 }
 
 // dialRiver waits for the server, and creates river's tables unless they exist.
@@ -39,12 +44,13 @@ func dialRiver(ctx context.Context, s harness.Spec) (queue, func(), error) {
 	if err == nil {
 		_, err = migrator.Migrate(ctx, rivermigrate.DirectionUp, nil)
 	}
-	inserter, failed := river.NewClient(riverpgxv5.New(pool), &river.Config{FetchCooldown: river.FetchCooldownMin})
-	return riverQueue{pool: pool, inserter: inserter}, pool.Close, errors.Join(err, failed)
+	inserter, failed := river.NewClient(riverpgxv5.New(pool), &river.Config{})
+	q := riverQueue{pool: pool, inserter: inserter, worker: new(atomic.Pointer[river.Client[pgx.Tx]])}
+	return q, pool.Close, errors.Join(err, failed)
 }
 
 func (q riverQueue) add(ctx context.Context, a args) error {
-	_, err := q.inserter.Insert(ctx, a, nil)
+	_, err := cmp.Or(q.worker.Load(), q.inserter).Insert(ctx, a, nil)
 	return err
 }
 
@@ -80,7 +86,11 @@ func (q riverQueue) work(ctx context.Context, slots int, fn func(args)) (func() 
 	if err != nil {
 		return nil, err
 	}
-	return func() error { return client.Stop(ctx) }, client.Start(ctx)
+	q.worker.Store(client)
+	return func() error {
+		q.worker.Store(nil)
+		return client.Stop(ctx)
+	}, client.Start(ctx)
 }
 
 func (q riverQueue) isEmpty(ctx context.Context) (empty bool, err error) {
