@@ -72,7 +72,7 @@ bench-live: bench-redis
 # Compares jobs with JetStream, asynq and river, in five minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-jobs
 bench-jobs: bench-redis bench-postgres
-	cd bench && CGO_ENABLED=0 $(GO) run ./jobs $(or $(ARGS),-time 500ms -rounds 5)
+	cd bench && CGO_ENABLED=0 $(GO) run ./jobs $(or $(ARGS),-time 600ms -rounds 5)
 
 # Measures locks beside bulk writes, retries and listers, in three minutes. ARGS=-quick is a smoke test.
 .PHONY: bench-overload

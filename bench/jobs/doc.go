@@ -1,7 +1,7 @@
 // Command jobs compares package jobs with a JetStream work queue, asynq and river. It needs Linux, and
 // "make bench-redis bench-postgres". Run it in the bench directory:
 //
-//	go run ./jobs -time 500ms -rounds 5    (five minutes)
+//	go run ./jobs -time 600ms -rounds 5    (five minutes)
 //	go run ./jobs -quick                   (a smoke test without meaningful results)
 //
 // # Systems

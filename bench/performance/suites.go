@@ -154,7 +154,7 @@ var suites = []suite{
 	{
 		name:      "jobs",
 		selection: []string{"-kills", "0"},
-		short:     "-time 500ms -rounds 5",
+		short:     "-time 600ms -rounds 5",
 		long:      "-time 2s -rounds 9",
 		smoke:     "-quick",
 		limit:     10 * time.Minute,
