@@ -3,6 +3,7 @@ package lossless_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,4 +60,42 @@ func benchmark[T any](b *testing.B, name string, build func(items int) T) {
 		run("key", func() error { _, err := lossless.Encode(0, "value", &value); return err })
 		run("state", func() error { _, err := lossless.EncodeState(&value); return err })
 	}
+}
+
+// BenchmarkKeepUnknown compares the steps of an update with and without a field that its type does not know.
+func BenchmarkKeepUnknown(b *testing.B) {
+	type known struct{ Tags []string }
+	type later struct {
+		Tags []string
+		Zone string
+	}
+	const items = 1000
+
+	for name, data := range map[string]string{
+		"known":   stored(listOf(func() known { return known{[]string{"a"}} })(items)),
+		"unknown": stored(listOf(func() later { return later{[]string{"a"}, "eu"} })(items)),
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				if err := reverse[item[known]]([]byte(data)); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
+// reverse does what Update does with a function that reverses a list.
+func reverse[T any](data []byte) error {
+	list, unknown, err := lossless.Decode[[]T](data)
+	if err != nil {
+		return err
+	}
+
+	slices.Reverse(list)
+	next, err := lossless.Encode(0, "value", &list)
+	if err == nil && unknown {
+		_, err = lossless.KeepUnknown[[]T](data, next.Data)
+	}
+	return err
 }

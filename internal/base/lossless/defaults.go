@@ -68,3 +68,10 @@ func (fl *filler) fillFields(p *plan, path string, stored map[*field][]byte, v, 
 		}
 	}
 }
+
+func fieldPath(outer, name string) string {
+	if outer == "" {
+		return name
+	}
+	return outer + "." + name
+}
