@@ -15,7 +15,7 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/base/outcome"
-	"github.com/kith-go/kith/internal/base/wakeup"
+	"github.com/kith-go/kith/internal/base/retry"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
@@ -31,7 +31,6 @@ const (
 	closeTime = 1500 * time.Millisecond
 	// applyTime is how long a change waits for nodes that answer, but have not applied it.
 	applyTime = 3 * time.Second
-	applyPoll = 100 * time.Millisecond
 )
 
 var (
@@ -153,6 +152,7 @@ func (a Admin) read(ctx context.Context) (map[string]string, error) {
 
 // await asks the nodes until all that answer have applied a change, or applyTime has passed.
 func (a Admin) await(ctx context.Context, keys map[string]string, applied func(Report) bool) kithtype.MessageClients {
+	pause := retry.Backoff{Min: 2 * time.Millisecond, Max: 100 * time.Millisecond} // followers apply a moment after the leader
 	for deadline := time.Now().Add(applyTime); ; {
 		s := a.survey(ctx)
 		list := s.summary(keys)
@@ -161,7 +161,7 @@ func (a Admin) await(ctx context.Context, keys map[string]string, applied func(R
 				list.Behind = append(list.Behind, node)
 			}
 		}
-		if len(list.Behind) == 0 || time.Now().After(deadline) || !wakeup.Sleep(ctx, applyPoll) {
+		if len(list.Behind) == 0 || time.Now().After(deadline) || !pause.Sleep(ctx) {
 			return list
 		}
 	}
