@@ -64,6 +64,7 @@ func (b *bench) measure() error {
 	for _, step := range []func() error{
 		b.startAll, b.measureIdle, b.measureSessionKeys, b.measureGrid, b.measureUpdates, b.measureAdds, b.measureAllocations,
 		b.measureZones, b.measureSlowDisk, b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra,
+		b.measureBulk,
 	} {
 		if err := step(); err != nil {
 			return err

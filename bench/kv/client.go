@@ -41,6 +41,8 @@ var registry = harness.Registry[client]{
 		"allocations": func() harness.Job[client] { return new(allocationsJob) },
 		"collect":     func() harness.Job[client] { return new(collectJob) },
 		"sessions":    func() harness.Job[client] { return new(sessionKeysJob) },
+		"bulk":        func() harness.Job[client] { return new(bulkJob) },
+		"bulk-fill":   func() harness.Job[client] { return new(bulkFillJob) },
 	},
 }
 

@@ -59,6 +59,10 @@
 // 990 of them know of it. They share -conns clients; for kith, these use package client. In the line
 // "with their own clients", each caller has a client and a connection, in both systems.
 //
+// For "list of 1000 keys" and the operations "of 1 MB", one caller uses package client or etcd's client at
+// the leader, ten times in each round. The values are JSON text. Reads are linearizable, and the CPU time
+// includes the three servers and the caller.
+//
 // For "allocations of a put", 256 callers at the leader do a tenth of -million puts. The result counts the
 // objects that the three servers allocate meanwhile. "local lists" read 100 keys each, in kith only.
 //

@@ -107,6 +107,27 @@ func (c etcdConn) readLocal(ctx context.Context, key string) error {
 	return found(c.client.Get(ctx, key, clientv3.WithSerializable()))
 }
 
+var _ bulkConn = etcdConn{}
+
+func (c etcdConn) list(ctx context.Context, prefix string) (int, error) {
+	r, err := c.client.Get(ctx, prefix, clientv3.WithPrefix())
+	if err != nil {
+		return 0, err
+	}
+	return len(r.Kvs), nil
+}
+
+func (c etcdConn) get(ctx context.Context, key string) error { return c.read(ctx, key) }
+
+func (c etcdConn) set(ctx context.Context, key string, value []byte) error {
+	return c.put(ctx, key, value)
+}
+
+func (c etcdConn) commit(ctx context.Context, key string, value []byte) error {
+	_, err := c.client.Txn(ctx).Then(clientv3.OpPut(key, string(value))).Commit()
+	return err
+}
+
 // update implements updater.
 func (c etcdConn) update(ctx context.Context, key string, fn func([]byte) []byte) error {
 	_, err := concurrency.NewSTM(c.client, func(stm concurrency.STM) error {

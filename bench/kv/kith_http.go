@@ -39,11 +39,11 @@ func (c *httpClient) conns(_ context.Context, node, n int) ([]conn, error) {
 			continue
 		}
 
-		watches, err := kithclient.New(url, "")
+		library, err := kithclient.New(url, "")
 		if err != nil {
 			return nil, err
 		}
-		conns[i] = watchingConn{httpConn{c.http, url}, watches}
+		conns[i] = libraryConn{httpConn{c.http, url}, library}
 	}
 	return conns, nil
 }
@@ -65,16 +65,16 @@ func (c httpConn) readLocal(ctx context.Context, key string) error {
 	return c.do(ctx, http.MethodGet, "/data/"+key+"?stale=true", nil)
 }
 
-// watchingConn watches through package client.
-type watchingConn struct {
+// libraryConn watches and lists through package client.
+type libraryConn struct {
 	httpConn
-	watches *kithclient.Client
+	library *kithclient.Client
 }
 
 // watch implements watcher.
-func (c watchingConn) watch(ctx context.Context, key string, changed func()) error {
-	defer c.watches.Close()
-	for change, err := range c.watches.WatchKey(ctx, key, 0) {
+func (c libraryConn) watch(ctx context.Context, key string, changed func()) error {
+	defer c.library.Close()
+	for change, err := range c.library.WatchKey(ctx, key, 0) {
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ func TestSmoke(t *testing.T) {
 		systems, only string
 		figures       []string
 	}{
-		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|^updates|^adds|session keys|killed.*write$|memory per|restart|^puts among|collection|allocations`, []string{
+		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|^updates|^adds|session keys|killed.*write$|memory per|restart|^puts among|collection|allocations|^list of`, []string{
 			`puts leader c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`puts leader over HTTP c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`linearizable reads follower c=64: kith \d+/s etcd \d+/s ratio \d+\.\d`,
@@ -30,6 +30,7 @@ func TestSmoke(t *testing.T) {
 			`puts among a million keys c=64: kith \d+/s etcd \d+/s ratio \S+`,
 			`CPU of a collection with a million keys: kith \S+ ms`,
 			`allocations of a put in three nodes: kith \S+`,
+			`CPU of a list of 1000 keys over HTTP: kith \S+ ms etcd \S+ ms ratio \S+`,
 		}},
 		{"kith", `handover|paused`, []string{
 			`limit for one caller: \d+ writes per second .*`,
