@@ -30,7 +30,8 @@
 // A job may be the reason why its worker has crashed. So all jobs of that worker are suspects, and
 // run again only when the cluster can lose another node and keep its majority, or after ten seconds.
 // After its second crash, a job runs as the only suspect of its node, and always waits for a spare
-// node, unless the cluster has fewer than three voters. After the fifth, it is set aside.
+// node, unless the cluster has fewer than three voters. After the fifth, it is set aside. Only workers
+// in a voter's process can cost the majority, so other workers do not wait for a spare node.
 //
 // A job can also freeze its machine, so an expired session or lease counts as a crash from the second
 // time on. A drain or a stop counts against no job.

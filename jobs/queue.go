@@ -124,8 +124,8 @@ func ID(id string) Option { return func(a *addition) { a.job.ID = &id } }
 // Delay keeps a job from starting for at least d, by the clock of kv.TTL.
 func Delay(d time.Duration) Option { return func(a *addition) { a.job.Delay = d } }
 
-// Limit lets a job start only while fewer than n jobs with this key run, in the whole cluster. Jobs
-// with other keys pass it meanwhile. The key has 1 to 256 bytes, and n is at least 1.
+// Limit lets a job start only while fewer than n jobs of its queue with this key run, on all workers
+// together. Jobs with other keys pass it meanwhile. The key has 1 to 256 bytes, and n is at least 1.
 func Limit(key string, n int) Option {
 	return func(a *addition) { a.job.Limit = &jobstore.Limit{Key: key, N: n} }
 }

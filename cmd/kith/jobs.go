@@ -108,21 +108,40 @@ func (a *app) showJobs(ctx context.Context, q *client.JobQueue, summary kithtype
 		if a.printJobQueues(summary); len(result.Jobs) == 0 {
 			return
 		}
-		t := newTable("ID", "STATE", "DUE", "WORKER", "FAILURES", "CRASHES", "ERROR")
-		for _, j := range result.Jobs {
-			line, _, _ := strings.Cut(j.Error, "\n")
-			t.add(j.ID, string(j.State), dueText(j.Due), orDash(j.Worker), j.Failures, j.Crashes, orDash(fmt.Sprintf("%.100s", line)))
-		}
 		a.say("")
-		a.printTable(t)
+		a.printTable(jobTable(result.Jobs))
 	})
 }
 
+// jobTable has a column for the keys of limits if a job has one.
+func jobTable(jobs []kithtype.Job) *table {
+	const keyColumn = 2
+	hasKeys := slices.ContainsFunc(jobs, func(j kithtype.Job) bool { return j.Key != "" })
+	head := []string{"ID", "STATE", "DUE", "WORKER", "FAILURES", "CRASHES", "ERROR"}
+	if hasKeys {
+		head = slices.Insert(head, keyColumn, "KEY")
+	}
+
+	t := newTable(head...)
+	for _, j := range jobs {
+		line, _, _ := strings.Cut(j.Error, "\n")
+		row := []any{j.ID, string(j.State), dueText(j.Due), orDash(j.Worker), j.Failures, j.Crashes, orDash(fmt.Sprintf("%.100s", line))}
+		if hasKeys {
+			row = slices.Insert(row, keyColumn, any(orDash(j.Key)))
+		}
+		t.add(row...)
+	}
+	return t
+}
+
 func dueText(due time.Time) string {
+	if due.IsZero() {
+		return "-"
+	}
 	if wait := time.Until(due); wait > 0 {
 		return "in " + span(wait)
 	}
-	return ago(due, time.Now())
+	return span(time.Since(due)) + " ago"
 }
 
 func (a *app) showJob(ctx context.Context, q *client.JobQueue, id string) error {

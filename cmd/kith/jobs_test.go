@@ -59,8 +59,11 @@ func TestJobsCommands(t *testing.T) {
 		})
 	}
 	awaitSetAside()
-	if r := kith("jobs", "mail").want(t, exitOK, "SET ASIDE", "099", "address", odd, "--state set-aside --after 099"); strings.Contains(r.out, "\x1b") {
+	if r := kith("jobs", "mail").want(t, exitOK, "SET ASIDE", "099", "address", " ago", "KEY", odd, "--state set-aside --after 099"); strings.Contains(r.out, "\x1b") {
 		t.Errorf("an error controls the terminal: %q", r.out)
+	}
+	if r := kith("jobs", "mail", "--state", "set-aside").want(t, exitOK); strings.Contains(r.out, "KEY") {
+		t.Errorf("no job has a key: %q", r.out)
 	}
 	kith("jobs", "retry", "mail", "--set-aside").want(t, exitOK, "retried 130 jobs")
 	awaitSetAside()

@@ -7,16 +7,17 @@ The replicas offer the queue with r.Work(queue.Offer()). Name the message ports 
 them, so that the worker survives a deploy. If the cluster has a key, set the variables as for
 examples/python-client.
 """
-import itertools, json, os, sys, time
+import collections, json, os, sys, time
 
 import zmq
 
-queue, nodes = sys.argv[1], itertools.cycle(sys.argv[2:])
+queue, nodes = sys.argv[1], collections.deque(sys.argv[2:])
 
 
 def call(function, **request):
-    """Asks one node after the other, until one answers. take and finish are safe to repeat."""
-    for node in nodes:
+    """Stays with a node while it answers, and then tries the next. take and finish are safe to repeat."""
+    while True:
+        node = nodes[0]
         with zmq.Context.instance().socket(zmq.REQ) as req:
             req.linger, req.immediate, req.sndtimeo, req.rcvtimeo = 0, 1, 1000, 10_000
             if "KITH_SERVER_KEY" in os.environ:
@@ -32,6 +33,7 @@ def call(function, **request):
         if status == b"ok":
             return json.loads(reply)
         print(node, status.decode(), reply.decode(), file=sys.stderr)
+        nodes.rotate(-1)
         time.sleep(0.2)
 
 
