@@ -16,7 +16,8 @@ type callContext struct {
 	err       error           // result of Err while inner is nil
 	inner     context.Context // nil until it is needed
 	cancel    context.CancelFunc
-	abandoned *time.Time // see abandon; a pointer keeps calls small
+	abandoned *time.Time    // see abandon; a pointer keeps calls small
+	ended     chan struct{} // see doneWithoutTimer; nil unless it is awaited
 }
 
 // Deadline implements context.Context.
@@ -29,6 +30,36 @@ func (c *callContext) Value(key any) any { return c.standard().Value(key) }
 
 // Done implements context.Context.
 func (c *callContext) Done() <-chan struct{} { return c.standard().Done() }
+
+// doneWithoutTimer is Done for a context whose owner calls expire at the deadline, and end before the
+// parent ends. It saves the timer and the entry in the parent.
+func (c *callContext) doneWithoutTimer() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.inner != nil || c.err != nil {
+		return c.standardLocked().Done()
+	}
+	if c.ended == nil {
+		c.ended = make(chan struct{})
+	}
+	return c.ended
+}
+
+// expire ends the wait for doneWithoutTimer, after the deadline has passed.
+func (c *callContext) expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.standardLocked() // ends at once
+	c.wakeLocked()
+}
+
+func (c *callContext) wakeLocked() {
+	if c.ended != nil {
+		close(c.ended)
+		c.ended = nil
+	}
+}
 
 // Err implements context.Context.
 func (c *callContext) Err() error {
@@ -49,6 +80,10 @@ func (c *callContext) Err() error {
 func (c *callContext) standard() context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.standardLocked()
+}
+
+func (c *callContext) standardLocked() context.Context {
 	if c.inner == nil {
 		if c.deadline.IsZero() || c.err == context.Canceled {
 			c.inner, c.cancel = context.WithCancel(c.parent)
@@ -93,4 +128,5 @@ func (c *callContext) end() {
 	} else if c.err == nil {
 		c.err = context.Canceled
 	}
+	c.wakeLocked()
 }

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -103,7 +104,7 @@ func (c *call) dismiss(s status, text string) {
 func (p *pacer) chargeLocked(r *call) bool {
 	conn, budget := r.conn.conn, r.conn.m.config.Limits.Backlog
 	r.replySize = r.conn.m.replySizes.find(r.function())
-	charge := r.memory() + r.replySize.or(budget/unknownShare)
+	charge := min(r.memory()+r.replySize.or(budget/unknownShare), math.MaxInt32)
 
 	room := budget - p.charged - charge
 	if p.started == 0 {
@@ -115,7 +116,7 @@ func (p *pacer) chargeLocked(r *call) bool {
 
 	p.started++
 	p.charged += charge
-	r.charge.Store(int64(charge))
+	r.charge.Store(int32(charge))
 	return true
 }
 

@@ -98,6 +98,7 @@ func (c *call) toRouter() {
 		return
 	}
 	_ = c.admit(c.conn.m.router) // after an error, the connection has ended
+	c.conn.expireAt(c.deadline)
 }
 
 // answerPlain answers a plain request with an error. It does not block.
@@ -171,6 +172,15 @@ func (m *Messenger) routedCall(ctx context.Context) *call {
 		return c
 	}
 	return nil
+}
+
+// doneOf returns a channel that is closed when ctx ends. For the router's own context it needs no
+// timer, because the client's connection has one for all requests; see expiry.
+func (m *Messenger) doneOf(ctx context.Context) <-chan struct{} {
+	if c, ok := ctx.(*call); ok && c.service == m.router {
+		return c.doneWithoutTimer()
+	}
+	return ctx.Done()
 }
 
 // asRouted returns r in the form in which the router sends it for a client.

@@ -54,9 +54,11 @@ func (c *peerConn) expirePlain() {
 	now := time.Now()
 	for _, r := range c.serving.all() {
 		switch {
-		case r.deadline.IsZero() || r.service == c.m.router: // the router's calls return at their deadlines
+		case r.deadline.IsZero():
 		case r.deadline.After(now):
 			c.expireAt(now.Add(max(r.deadline.Sub(now), expiryPause)))
+		case r.service == c.m.router: // it then returns, and answers
+			r.expire()
 		case !r.plain: // the client measures the time itself
 			r.settle()
 		case !r.answered.Swap(true):

@@ -95,6 +95,36 @@ func TestPlainAnswerAtTimeLimit(t *testing.T) {
 	})
 }
 
+// TestRoutedCallsEnd: the router's calls share one timer, yet each is canceled at its own deadline, or
+// at once when its client has gone.
+func TestRoutedCallsEnd(t *testing.T) {
+	runVirtual(t, Config{}, func(t *testing.T, h *harness) {
+		expectCancels := func(when string, want int) {
+			t.Helper()
+			synctest.Wait()
+			if got := slices.DeleteFunc(h.dialed.kinds(t), func(k kind) bool { return k != kindCancel }); len(got) != want {
+				t.Errorf("%s: bravo got %d cancellations, want %d", when, len(got), want)
+			}
+		}
+
+		client := h.engine.open(Remote{})
+		for id := range uint64(3) {
+			client.callPlain(id+1, "stuck", Header{"node": "bravo"})
+			time.Sleep(time.Second / 4)
+		}
+		expectCancels("before the deadlines", 0)
+
+		for range 2 {
+			time.Sleep(time.Second / 4)
+			expectCancels("at a deadline", 1)
+			client.expectSubjects(t, "unknown: timed out")
+		}
+
+		client.Closed(ErrUnreachable)
+		expectCancels("after the client has gone", 1)
+	})
+}
+
 // TestPlainChoosesAsCall: a plain request follows priorities, and goes on to the next node only if it
 // has not run.
 func TestPlainChoosesAsCall(t *testing.T) {

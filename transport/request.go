@@ -171,7 +171,8 @@ func (c *peerConn) request(ctx context.Context, request Message, leaderOf string
 	}
 	select {
 	case a = <-ch:
-	case <-ctx.Done():
+	case <-c.m.doneOf(ctx):
+		<-ctx.Done() // at most a moment later
 		if _, ok := c.pending.remove(id); ok {
 			// If this packet is lost, the handler still has the deadline.
 			_ = c.send(packet{kind: kindCancel, id: id})
