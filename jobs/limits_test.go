@@ -34,15 +34,16 @@ func (c *cluster) setLimits(change func(*kithtype.Limits)) (restore func()) {
 	}
 }
 
-// The limit has room for 430 outcomes, and each job is done before the next one comes.
+// The limit has room for 430 outcomes, and each job is done before the next one comes. Only IDs can
+// fill the queue, because none may be forgotten early.
 func TestOutcomesLeaveRoomForJobs(t *testing.T) {
 	for name, test := range map[string]struct {
-		remember, pause time.Duration
-		named, fills    bool
+		remember     time.Duration
+		named, fills bool
 	}{
-		"with IDs":           {pause: 500 * time.Millisecond, named: true},
-		"without IDs":        {pause: 50 * time.Millisecond},
-		"with a chosen time": {remember: time.Hour, pause: 50 * time.Millisecond, named: true, fills: true},
+		"with IDs":          {named: true, fills: true},
+		"without IDs":       {},
+		"with a short time": {remember: 10 * time.Second, named: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			options := jobs.Options{MaxBytes: 80_000, Remember: test.remember}
@@ -60,18 +61,21 @@ func TestOutcomesLeaveRoomForJobs(t *testing.T) {
 				var err error
 				for i := 0; i < 500 && err == nil; i++ {
 					err = add(i)
-					time.Sleep(test.pause)
+					time.Sleep(50 * time.Millisecond)
 				}
 				if full := errors.Is(err, jobs.ErrFull); full != test.fills || err != nil && !full {
 					t.Fatalf("Add returned %v in the queue %+v", err, c.summary())
 				}
 
-				if time.Sleep(55 * time.Second); test.named && !test.fills {
-					for _, i := range []int{0, 499} {
-						if err := add(i); !errors.Is(err, jobs.ErrExists) {
-							t.Errorf("adding job %d again: %v", i, err)
-						}
-					}
+				if !test.fills {
+					return
+				}
+				if !strings.Contains(err.Error(), "Remember") {
+					t.Errorf("the error names no remedy: %v", err)
+				}
+				time.Sleep(2 * time.Minute)
+				if _, err := c.queue().Get(t.Context(), "400"); err != nil {
+					t.Errorf("a late ID is forgotten: %v", err)
 				}
 			})
 		})

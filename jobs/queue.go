@@ -70,9 +70,9 @@ type Options struct {
 	// Zero means an eighth of the cluster's quota, which is 128 MiB by default.
 	MaxBytes int64
 	// Remember is how long the queue keeps the outcome of a job with an [ID], and refuses that ID,
-	// after the job has succeeded or was canceled. A time that you set holds, even if the outcomes
-	// fill the queue. Zero means an hour, but only a minute for jobs that end while outcomes take half
-	// of MaxBytes. The outcome of a job without an ID lasts a minute at most, or five seconds in that case.
+	// after the job has succeeded or was canceled. Zero means an hour. The time holds even if the
+	// outcomes fill the queue. The outcome of a job without an ID lasts a minute at most, or five
+	// seconds if the job ends while outcomes take half of MaxBytes.
 	Remember time.Duration
 }
 

@@ -97,8 +97,12 @@ func (a Addition) check() error {
 type room struct{ limit, records, kept, needed int64 }
 
 func (r room) error() error {
-	return fmt.Errorf("%w: its jobs use %s and its outcomes %s, the job needs %s, and the limit MaxBytes is %s",
-		ErrFull, phrase.Size(r.records), phrase.Size(r.kept), phrase.Size(r.needed), phrase.Size(r.limit))
+	remedy := ""
+	if r.kept > r.records {
+		remedy = "; raise it, or lower Options.Remember"
+	}
+	return fmt.Errorf("%w: its jobs use %s and its outcomes %s, the job needs %s, and the limit MaxBytes is %s%s",
+		ErrFull, phrase.Size(r.records), phrase.Size(r.kept), phrase.Size(r.needed), phrase.Size(r.limit), remedy)
 }
 
 // Add stores a job, and returns its ID. It also returns the ID with an error whose outcome is unknown.

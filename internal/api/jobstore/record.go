@@ -118,19 +118,17 @@ type Settings struct {
 // limit returns the limit of the queue in a cluster with this quota.
 func (s Settings) limit(quota uint64) int64 { return cmp.Or(s.MaxBytes, int64(quota/8)) }
 
-// remember returns how long the outcome of a job lasts. In a queue that is crowded with outcomes, new
-// ones last shorter, so that they leave room for jobs. A time that the user has chosen for IDs holds.
+// remember returns how long the outcome of a job lasts. In a queue that is crowded with outcomes, those
+// without an ID last shorter, and leave room for jobs. An ID that ended early would let a job run twice.
 func (s Settings) remember(named, crowded bool) time.Duration {
-	withID, withoutID := time.Hour, time.Minute
-	if crowded {
-		withID, withoutID = time.Minute, 5*time.Second
-	}
-
-	d := cmp.Or(time.Duration(s.RememberMs)*time.Millisecond, withID)
-	if named {
+	d := cmp.Or(time.Duration(s.RememberMs)*time.Millisecond, time.Hour)
+	switch {
+	case named:
 		return d
+	case crowded:
+		return min(d, 5*time.Second)
 	}
-	return min(d, withoutID)
+	return min(d, time.Minute)
 }
 
 // Stored are the types whose JSON is the value of a key.
