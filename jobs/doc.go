@@ -12,8 +12,8 @@
 // Anything else that it does can happen again, so it must be safe to repeat.
 //
 // One worker of a queue also leads it, and gives the oldest jobs to workers with free slots. A
-// worker whose jobs take less than a millisecond gets up to 128 more in advance, and returns them if
-// one has to wait for 100 ms.
+// worker whose jobs take less than 25 ms gets up to 128 more in advance, and returns them if one
+// has to wait for 100 ms.
 //
 // # Failures
 //

@@ -23,11 +23,11 @@ import (
 )
 
 // Between two jobs, a slot is idle for two commits: the end of one job, and the assignment of the next.
-// So a worker whose jobs are shorter than that asks for jobs in advance.
+// So a worker whose jobs are not much longer asks for jobs in advance: as many as it runs in shortRun.
 const (
-	shortRun    = time.Millisecond
+	shortRun    = 25 * time.Millisecond
 	shortStreak = 32                     // so many short runs in a row make a worker ask
-	ahead       = 128                    // for so many jobs
+	maxAhead    = 128                    // for at most so many jobs,
 	maxQueued   = 100 * time.Millisecond // until one of them has waited so long
 )
 
@@ -49,10 +49,16 @@ type registration struct {
 	active     int              // functions that have not returned
 	ended      []*task          // wait for the next commit
 	committing bool
-	streak     int // of short runs
-	wantsAhead bool
+	streak     streak
+	ahead      int  // jobs that the worker wants in advance
 	stops      bool // the worker was stopped
 	leaves     bool // the node is being removed, which may still fail
+}
+
+// streak counts short runs in a row.
+type streak struct {
+	runs int
+	took time.Duration
 }
 
 // task is a run in a registration.
@@ -165,10 +171,7 @@ func (g *registration) serve() error {
 // wanted returns what the leader should know about the worker.
 func (g *registration) wanted() jobstore.Worker {
 	info := g.info
-	info.Slots, info.Ahead = int(max(g.slots.Load()-g.abandoned.Load(), 0)), 0
-	if g.wantsAhead {
-		info.Ahead = ahead
-	}
+	info.Slots, info.Ahead = int(max(g.slots.Load()-g.abandoned.Load(), 0)), g.ahead
 	info.Stopping = g.stops || g.leaves
 	return info
 }
@@ -243,7 +246,7 @@ func (g *registration) dispatch() {
 			g.queued = g.queued[1:]
 			g.start(t)
 		case time.Since(t.received) >= maxQueued:
-			g.streak, g.wantsAhead = 0, false
+			g.streak, g.ahead = streak{}, 0
 			g.giveBack(len(g.queued))
 		default:
 			return
@@ -312,16 +315,29 @@ func (g *registration) abandon() {
 
 func (g *registration) onReturn(t *task) {
 	g.active--
-	if g.streak++; t.took >= shortRun {
-		g.streak = 0
-	}
-	g.wantsAhead = g.wantsAhead || g.streak >= shortStreak
+	g.measure(t.took)
 
 	if t.hasOwnTxn() { // it may have to wait for the quota, and must not delay others
 		g.commit([]*task{t}, false)
 	} else {
 		g.ended = append(g.ended, t)
 	}
+}
+
+// measure raises the number of jobs in advance after a streak. Each change is a write, so it omits small ones.
+func (g *registration) measure(took time.Duration) {
+	if g.streak = (streak{g.streak.runs + 1, g.streak.took + took}); took >= shortRun {
+		g.streak = streak{}
+	}
+	if g.streak.runs < shortStreak {
+		return
+	}
+
+	perSlot := int(min(shortRun*shortStreak/max(g.streak.took, 1), maxAhead))
+	if n := min(perSlot*min(g.info.Slots, maxAhead), maxAhead); n > g.ahead*3/2 {
+		g.ahead = n
+	}
+	g.streak = streak{}
 }
 
 // commitEnded commits the ends that have gathered during the last such commit.

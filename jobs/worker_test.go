@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/jobs"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 )
@@ -127,6 +128,37 @@ func TestStuckFunctionBlocksOnlyItsSlot(t *testing.T) {
 	})
 }
 
+// addBacklog adds jobs that become due in a second. count is a multiple of 40.
+func (c *cluster) addBacklog(count int) {
+	for i := 0; i < count; i += 40 {
+		txn := kv.Txn()
+		for j := range 40 {
+			c.queue().AddTo(txn, i+j, jobs.Delay(time.Second))
+		}
+		if _, err := c.Node("alpha").KV().Commit(c.t.Context(), txn); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// The two commits between jobs take longer than a job. Six slots need two seconds if they never wait.
+func TestSlotsDoNotWaitBetweenShortJobs(t *testing.T) {
+	const count = 1200
+	var runs atomic.Int64
+	setup{nodes: 3, slots: 2, work: func(ctx context.Context, _ *kith.Node, _ *job) error {
+		runs.Add(1)
+		return sleep(ctx, 10*time.Millisecond)
+	}}.run(t, func(t *testing.T, c *cluster) {
+		c.addBacklog(count)
+		c.Network().SetDefault(memnet.Conditions{Delay: 2 * time.Millisecond})
+
+		time.Sleep(4 * time.Second)
+		if n := runs.Load(); n != count {
+			t.Errorf("%d of %d jobs have started", n, count)
+		}
+	})
+}
+
 func TestShortJobsShareTransactions(t *testing.T) {
 	const count = 1000
 	var order record[int]
@@ -136,16 +168,7 @@ func TestShortJobsShareTransactions(t *testing.T) {
 		}
 		return nil
 	}}.run(t, func(t *testing.T, c *cluster) {
-		for i := 0; i < count; i += 40 {
-			txn := kv.Txn()
-			for j := range 40 {
-				c.queue().AddTo(txn, i+j, jobs.Delay(time.Second))
-			}
-			if _, err := c.Node("alpha").KV().Commit(t.Context(), txn); err != nil {
-				t.Fatal(err)
-			}
-		}
-
+		c.addBacklog(count)
 		before := c.revision()
 		time.Sleep(3 * time.Second)
 		if q := c.summary(); q.Running != 1 || q.Waiting != 0 || len(order.list()) != count {

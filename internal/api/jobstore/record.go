@@ -92,7 +92,7 @@ type Worker struct {
 	LeaseMs int64 `json:"lease_ms,omitzero"`
 
 	Slots int `json:"slots"`
-	// Ahead is how many jobs the worker wants beyond its slots, because its jobs are very short.
+	// Ahead is how many jobs the worker wants beyond its slots, because its jobs are short.
 	Ahead int `json:"ahead,omitzero"`
 	// Stopping means that the worker takes no jobs, and that its end counts against none.
 	Stopping bool `json:"stopping,omitzero"`
