@@ -94,6 +94,13 @@ var tables = []table{
 		{label: "leader killed to first write", figure: "leader killed to first write"},
 		{label: "a change reaches 99 % of 1,000 HTTP watchers", figure: watchersP99, without: "nats"},
 	}},
+	{"bulk", "bulk", []string{"etcd"}, []row{
+		{label: "list of 1,000 values of 128 bytes", figure: "list of 1000 keys over HTTP"},
+		{label: "list of one value of 1 MB", figure: "list of 1 MB over HTTP"},
+		{label: "get of 1 MB", figure: "get of 1 MB over HTTP"},
+		{label: "set of 1 MB", figure: "set of 1 MB over HTTP"},
+		{label: "transaction of 1 MB", figure: "transaction of 1 MB over HTTP"},
+	}},
 	{"counters", "counters", []string{"redis", "redis-defaults"}, []row{
 		{label: "adds to one key", figure: "adds to one key", callers: []int{64}},
 	}},
@@ -144,6 +151,9 @@ var tables = []table{
 	{"messages", "msg", []string{"libzmq", "nats", "grpc"}, []row{
 		{label: "requests", figure: "requests", callers: []int{1, 64}},
 		{label: "encrypted requests", figure: "encrypted requests", callers: []int{64}},
+	}},
+	{"leader calls", "leader", []string{"nats"}, []row{
+		{label: "calls to a group's leader", figure: "calls to the leader", callers: []int{1, 64}},
 	}},
 	{"subscribers", "sockets", []string{"binary", "libzmq"}, []row{
 		{label: "publications to eight sockets", figure: subPublications},
