@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // leaderConfig names a leader for all groups, and counts how often the cluster is asked.
@@ -69,5 +70,35 @@ func TestLeadIsCheckedAtStart(t *testing.T) {
 		if calls.Load() != 1 || reads.Load() != 1 {
 			t.Errorf("%d calls of the handler and %d reads, want one of each", calls.Load(), reads.Load())
 		}
+	})
+}
+
+// TestFormerLeaderRoutesPastItsStuckHandler: a connection does not keep choosing this node.
+func TestFormerLeaderRoutesPastItsStuckHandler(t *testing.T) {
+	var leads atomic.Bool
+	config := leaderConfig("", &leads, new(atomic.Int32))
+	config.KnownLeader = func(group string) string {
+		if group == "db" && leads.Load() {
+			return "alpha"
+		}
+		return "bravo"
+	}
+
+	runVirtual(t, config, func(t *testing.T, h *harness) {
+		h.mustHandle("work", func(ctx context.Context, _ Message) (Message, error) {
+			<-ctx.Done()
+			return Message{}, nil
+		}, Concurrency(1))
+
+		leads.Store(true)
+		client := h.engine.open(Remote{})
+		client.callPlain(1, "work", Header{leaderHeader: "db"})
+		client.callPlain(2, "work", Header{leaderHeader: "mail"})
+		h.lastRequest(subjectRouted)
+
+		leads.Store(false)
+		time.Sleep(time.Millisecond)
+		client.callPlain(3, "work", Header{leaderHeader: "db"})
+		h.lastRequest(subjectRouted)
 	})
 }

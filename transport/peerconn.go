@@ -39,6 +39,8 @@ type peerConn struct {
 	expiry expiry    // accepted: the deadlines of plain requests
 	socket subSocket // accepted: the subscriptions of a SUB socket
 
+	sighting atomic.Pointer[sighting] // accepted: see seemsToLead
+
 	gotOneWay lastUse    // accepted: the connection has carried messages from Send
 	unflushed lastUse    // both: this node has sent something that Drain waits for
 	gate      oneWayGate // dialed: see announceDrain

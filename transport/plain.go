@@ -83,11 +83,10 @@ func (c *call) startPlain(s *service) error {
 // isFor reports whether the router would first ask this node's service for a plain request. It does
 // not block.
 func (c *call) isFor(own *service) bool {
-	m := c.conn.m
 	if c.target.kind == toLeader {
-		return m.knownLeader(c.target.name) == m.self.Name
+		return c.conn.seemsToLead(c.target.name)
 	}
-	return c.target.kind == toAny && m.prefersOwn(own)
+	return c.target.kind == toAny && c.conn.m.prefersOwn(own)
 }
 
 // toRouter passes a plain request to the router, or refuses it. It does not block.
