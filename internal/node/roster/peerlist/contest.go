@@ -164,6 +164,9 @@ func (r *ruling) isOutdated(name string, majority entries, lists []watchedList) 
 func (r *ruling) reviewContests() {
 	if r.count.Counted == nil {
 		clear(r.count.Contested)
+		if r.hasLists() || len(r.pending.Awaited) > 0 { // the first count will begin the commands' contests
+			maps.Copy(r.count.Commanded, r.last.Commanded)
+		}
 		return
 	}
 

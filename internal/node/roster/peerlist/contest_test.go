@@ -108,6 +108,32 @@ func TestLateCountKeepsCommand(t *testing.T) {
 	}
 }
 
+// The first count waits while a voter is down or being removed. Its lists may then be those of one voter.
+func TestCommandBeforeFirstCount(t *testing.T) {
+	const lists, want = "c: a b c; d: a c d", "c d"
+	f := facts{agreed: listOf(want), voters: []string{"a", "c", "d"}, reports: reportsOf(lists)}
+	f.last, _ = Overrule(f.last, listOf("a b c"), f.agreed)
+	if f.advance(); f.last.Counted != nil {
+		t.Fatalf("the count does not wait: %+v", f.last)
+	}
+
+	for _, voter := range []string{"d", "c"} {
+		f.voters = []string{voter}
+		if f.advance(); !Same(f.agreed, listOf(want)) {
+			t.Fatalf("with the voter %s: %s", voter, listOf(want).Diff(f.agreed))
+		}
+	}
+}
+
+// A cluster without lists never has a first count, so its notes would only grow.
+func TestCommandWithoutLists(t *testing.T) {
+	f := facts{agreed: listOf("a b"), voters: []string{"a"}, reports: reportsOf("a b: none")}
+	f.last, _ = Overrule(f.last, listOf("a b c"), f.agreed)
+	if f.advance(); len(f.last.Commanded)+len(f.last.Contested) > 0 {
+		t.Errorf("the count keeps %+v", f.last)
+	}
+}
+
 func TestRestoreWithOtherList(t *testing.T) {
 	const restored = "a b c"
 	for name, steps := range map[string][]step{
