@@ -16,12 +16,12 @@ const subjectHandlers = "kith.handlers"
 const changesHeader = "changes"
 
 // appendFromMesh appends the connected peers that handle the subject and were not asked yet.
-func (s *search) appendFromMesh(all []candidate) ([]candidate, findings) {
+func (s *search) appendFromMesh(all []candidate, peers []*Peer) ([]candidate, findings) {
 	m := s.m
 	m.followHandlers()
 
 	found := findings{complete: true}
-	for _, p := range m.layout.Load().hubs { // in a full mesh, all listed peers
+	for _, p := range peers {
 		c := p.conn.Load()
 		if c == nil {
 			found.complete = found.complete && p.Status().State == Unknown

@@ -131,10 +131,11 @@ func (s *search) appendCandidates(all []candidate, own *service) ([]candidate, f
 		all = append(all, candidate{name: m.self.Name, priority: own.priority, load: ownLoad, state: Up})
 	}
 
-	if m.inFleet() {
+	layout := m.layout.Load()
+	if layout.isFleet {
 		return s.appendFromHubs(all)
 	}
-	return s.appendFromMesh(all)
+	return s.appendFromMesh(all, layout.hubs) // in a full mesh, all listed peers are hubs
 }
 
 func (s *search) hasAsked(peer string) bool { return slices.Contains(s.asked, peer) }
