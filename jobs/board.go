@@ -20,6 +20,8 @@ type board struct {
 	classes  map[needs]*class
 	// canceled has the assignments whose job is gone, and whose worker does not know that yet.
 	canceled map[string]*assignment
+
+	valueBytes int // the cluster's limit, which never changes for a board
 }
 
 // needs says which workers can run a job.
@@ -80,8 +82,10 @@ type member struct {
 	busy     int // the number of its assignments
 }
 
-func newBoard() *board {
+func newBoard(valueBytes int) *board {
 	return &board{
+		valueBytes: valueBytes,
+
 		jobs:     make(map[string]*waiter),
 		delayed:  make(map[string]bool),
 		assigned: make(map[string]*assignment),
@@ -110,7 +114,10 @@ func (b *board) setJob(id string, item *state.Item) {
 		delete(b.jobs, id)
 		return
 	}
-	h := jobstore.DecodeRecord(item.Value).Header
+	h := jobstore.DecodeRecord(item.Value)
+	if h.Exceeds(b.valueBytes) { // its crashes would not be counted
+		h.Crashes = 2
+	}
 	b.jobs[id] = &waiter{
 		needs:    needs{min(h.Crashes, 2), h.Refused},
 		id:       id,

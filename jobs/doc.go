@@ -23,12 +23,13 @@
 //
 // A failure that the cluster cannot store does not count. If the quota is full and failures have used
 // their share of its reserve, the job goes to the end of the queue. A job that is larger than a
-// lowered value_bytes runs again after about a minute.
+// lowered value_bytes runs again after about a minute, and always as if it had crashed twice.
 //
 // # Crashes
 //
-// A job may be the reason why its worker has crashed. So all jobs of that worker are suspects, and
-// run again only when the cluster can lose another node and keep its majority, or after ten seconds.
+// A job may be the reason why its worker has crashed. So all jobs of that worker are suspects, also
+// those that it had in advance. They run again only when the cluster can lose another node and keep its
+// majority, or after ten seconds.
 // After its second crash, a job runs as the only suspect of its node, and always waits for a spare
 // node, unless the cluster has fewer than three voters. After the fifth, it is set aside. Only workers
 // in a voter's process can cost the majority, so other workers do not wait for a spare node.

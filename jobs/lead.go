@@ -120,7 +120,7 @@ func (l *leader) rebuild() error {
 		return err
 	}
 
-	l.board, l.seen = newBoard(), keys.Revision
+	l.board, l.seen = newBoard(keys.ValueBytes), keys.Revision
 	for _, folder := range []string{jobstore.WorkerFolder, jobstore.WaitFolder, jobstore.JobFolder} {
 		for item := range keys.Range(string(l.Keys)+folder, "") {
 			l.apply(strings.Clone(item.Key[len(l.Keys):]), &item)
@@ -134,16 +134,18 @@ func (l *leader) catchUp() error {
 	for target := uint64(0); target == 0 || l.seen < target; {
 		var changes []state.Change
 		var lost error
+		var valueBytes int
 		err := l.node.Sys().View(func(m *state.Machine) {
 			if target == 0 {
 				target = m.Revision()
 			}
 			changes, l.seen, lost = m.Changes(string(l.Keys), l.seen, maxChanges)
+			valueBytes = int(m.Limits().GetValueBytes())
 		})
 		if err != nil {
 			return err
 		}
-		if lost != nil {
+		if lost != nil || valueBytes != l.valueBytes {
 			return l.rebuild()
 		}
 		for _, c := range changes {

@@ -165,7 +165,7 @@ func TestLoweredValueBytes(t *testing.T) {
 		time.Sleep(time.Second)
 		restore := c.setLimits(func(l *kithtype.Limits) { l.ValueBytes = 1 << 10 })
 
-		time.Sleep(5 * time.Second)
+		time.Sleep(15 * time.Second) // they wait as suspects do
 		checkRuns("after the failures")
 		c.Kill("alpha")
 		c.Restart("alpha")

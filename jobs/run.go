@@ -174,7 +174,7 @@ func (q *queue) finishBatch(ctx context.Context, base *kv.Transaction, runs []*r
 			return err
 		case result.Succeeded:
 			q.logEnds(runs, verdicts)
-			if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.obstacle == stateBytes }) {
+			if !slices.ContainsFunc(verdicts, func(v verdict) bool { return v.obstacle != stateBytes }) { // no job got further
 				wakeup.Sleep(ctx, lowReservePause)
 			}
 			return nil

@@ -3,6 +3,7 @@ package jobs_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,24 +46,7 @@ func testFatalJobs(t *testing.T, nodes int) {
 		}
 		c.add(fatal, jobs.ID("fatal"))
 
-		down, kills := make(map[string]time.Time), 0
-		for began := time.Now(); kills < 5 || len(down) > 0; time.Sleep(10 * time.Millisecond) {
-			for _, name := range victims.list()[kills:] {
-				c.Kill(name)
-				down[name] = time.Now()
-				kills++
-			}
-			for name, since := range down {
-				if time.Since(since) > 9*time.Second {
-					c.Restart(name)
-					delete(down, name)
-				}
-			}
-			if len(down) > nodes/2 || time.Since(began) > 10*time.Minute {
-				t.Fatalf("after %d kills and %v, these are down: %v", kills, time.Since(began), down)
-			}
-		}
-
+		c.killVictims(&victims, 5)
 		c.awaitEmpty()
 		if j := c.get("fatal"); j.State != kithtype.JobSetAside || j.Crashes != 5 {
 			t.Errorf("the fatal job is %+v", j)
@@ -74,6 +58,74 @@ func testFatalJobs(t *testing.T, nodes int) {
 				}
 			}
 		}
+	})
+}
+
+// killVictims kills the nodes that are added to victims, and restarts each after nine seconds, until so
+// many have returned. A majority must remain.
+func (c *cluster) killVictims(victims *record[string], count int) {
+	c.t.Helper()
+	nodes, down, kills := len(c.Nodes()), make(map[string]time.Time), 0
+	for began := time.Now(); kills < count || len(down) > 0; time.Sleep(10 * time.Millisecond) {
+		for _, name := range victims.list()[kills:] {
+			c.Kill(name)
+			down[name] = time.Now()
+			kills++
+		}
+		for name, since := range down {
+			if time.Since(since) > 9*time.Second {
+				c.Restart(name)
+				delete(down, name)
+			}
+		}
+		if len(down) > nodes/2 || time.Since(began) > 10*time.Minute {
+			c.t.Fatalf("after %d kills and %v, these are down: %v", kills, time.Since(began), down)
+		}
+	}
+}
+
+// A crash also makes suspects of the jobs that the worker had in advance.
+func TestFatalJobAmongShortOnes(t *testing.T) {
+	long.Test(t)
+	const fatal = -1
+	var victims record[string]
+	setup{nodes: 3, slots: 4, work: func(ctx context.Context, node *kith.Node, j *job) error {
+		if j.Args == fatal {
+			victims.add(node.Name())
+			return sleep(ctx, time.Minute)
+		}
+		return sleep(ctx, 10*time.Millisecond)
+	}}.run(t, func(t *testing.T, c *cluster) {
+		c.addBacklog(400)
+		id := c.add(fatal, jobs.Delay(time.Second))
+		c.addBacklog(400)
+
+		c.killVictims(&victims, 5)
+		c.awaitEmpty()
+		if q := c.summary(); q.SetAside != 1 || c.get(id).State != kithtype.JobSetAside {
+			t.Errorf("the queue is %+v", q)
+		}
+	})
+}
+
+// A job that exceeds a lowered value_bytes cannot record its crashes, so it is a suspect from the start.
+func TestOversizeJobNeedsSpareNode(t *testing.T) {
+	setup{nodes: 3, program: func(r *replica.Replica) {
+		r.Work(jobs.New[string](r.Node(), "q", jobs.Options{}).Worker(1, func(context.Context, *jobs.Job[string]) error { return nil }))
+	}}.run(t, func(t *testing.T, c *cluster) {
+		id, err := jobs.New[string](c.Node("alpha"), "q", jobs.Options{}).Add(t.Context(), strings.Repeat("x", 2000), jobs.Delay(10*time.Second))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Kill("charlie")
+		time.Sleep(3 * time.Second)
+		c.setLimits(func(l *kithtype.Limits) { l.ValueBytes = 1 << 10 })
+
+		if time.Sleep(25 * time.Second); c.get(id).State != kithtype.JobWaiting {
+			t.Fatalf("without a spare node, the job is %s", c.get(id).State)
+		}
+		c.Restart("charlie")
+		c.awaitState(id, kithtype.JobSucceeded)
 	})
 }
 

@@ -105,11 +105,15 @@ type Reader interface {
 // Frozen are the keys at one moment. They can be read outside a View, as long scans must be.
 type Frozen struct {
 	state.FrozenKeys
-	quota uint64
+	ValueBytes int // the cluster's limit for a value
+	quota      uint64
 }
 
 // FrozenOf returns the present keys of m.
-func FrozenOf(m *state.Machine) Frozen { return Frozen{m.Keys(), m.Limits().GetStateBytes()} }
+func FrozenOf(m *state.Machine) Frozen {
+	limits := m.Limits()
+	return Frozen{m.Keys(), int(limits.GetValueBytes()), limits.GetStateBytes()}
+}
 
 // Freeze returns the keys in a node's copy of the state. It does not block, and fails if there is none.
 func Freeze(r replica.Replica) (f Frozen, err error) {

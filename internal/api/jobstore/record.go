@@ -131,6 +131,10 @@ func (s Settings) remember(named, crowded bool) time.Duration {
 	return min(d, time.Minute)
 }
 
+// Exceeds reports whether a limit for values, which was lowered after the job was added, leaves no room
+// for its counts.
+func (r Record) Exceeds(valueBytes int) bool { return len(r.Args)+headerRoom > valueBytes }
+
 // Stored are the types whose JSON is the value of a key.
 type Stored interface {
 	Header | Worker | Assignment | Settings
