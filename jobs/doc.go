@@ -23,7 +23,8 @@
 //
 // A failure that the cluster cannot store does not count. If the quota is full and failures have used
 // their share of its reserve, the job goes to the end of the queue. A job that is larger than a
-// lowered value_bytes runs again after about a minute, and always as if it had crashed twice.
+// lowered value_bytes runs again after about a minute. It could not record a crash, so from its first run
+// on it waits like a job that has crashed twice, until the limit is raised again.
 //
 // # Crashes
 //

@@ -57,7 +57,7 @@ func (b *board) chooseWorker(job *waiter, risk *risk, drains func(node string) b
 			choice, anyFit = &fit, true
 		}
 
-		if w.free()+w.Ahead <= 0 || job.crashes > 0 && (w.free() <= 0 || !risk.allows(w, job)) { // no suspect in advance
+		if w.free()+w.Ahead <= 0 || job.crashes > 0 && !risk.allows(w, job) {
 			continue
 		}
 
