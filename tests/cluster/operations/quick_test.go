@@ -259,11 +259,17 @@ func sendDuringLeave(t *testing.T, c *kithtest.Cluster, sender *kith.Node, name 
 	}))
 
 	var sending sync.WaitGroup
-	sending.Go(func() {
-		for busy && receiver.Send(t.Context(), name, "note", nil) == nil {
-			time.Sleep(lateWork / 4)
-		}
-	})
+	if busy {
+		// The first message must precede Leave, or the node is gone before a connection can open.
+		sim.Must(t, receiver.Send(t.Context(), name, "note", nil))
+		sending.Go(func() {
+			for {
+				if time.Sleep(lateWork / 4); receiver.Send(t.Context(), name, "note", nil) != nil {
+					return
+				}
+			}
+		})
+	}
 	sending.Go(func() {
 		time.Sleep(after)
 		c.Heal()
