@@ -76,15 +76,20 @@ func TestDeployGuide(t *testing.T) {
 func buildGuide(t *testing.T) (guide, files string) {
 	guide = strings.ReplaceAll(readFile(t, checkout(t), "docs/deploy.md"), "https://config.example.org", "http://10.1.0.254")
 	files = t.TempDir()
-	for _, m := range savedFile.FindAllStringSubmatch(guide, -1) {
-		must(t, os.WriteFile(filepath.Join(files, m[1]), []byte(m[2]), 0o600))
-	}
+	saveFiles(t, guide, files)
 
 	sh := newShell(t, checkout(t), "CGO_ENABLED=0")
 	sh.run("go", "build", "-o", filepath.Join(files, "shop"), filepath.Join(files, "main.go"))
 	sh.run("go", "build", "-o", filepath.Join(files, "kith"), "./cmd/kith")
 	sh.run("go", "build", "-o", filepath.Join(files, "lists"), "./tests/install/testdata/shop")
 	return guide, files
+}
+
+// saveFiles writes the files that a page tells its reader to save.
+func saveFiles(t *testing.T, page, dir string) {
+	for _, m := range savedFile.FindAllStringSubmatch(page, -1) {
+		must(t, os.WriteFile(filepath.Join(dir, m[1]), []byte(m[2]), 0o600))
+	}
 }
 
 // site is a laptop and three machines in one network. The laptop also serves the list.

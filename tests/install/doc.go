@@ -1,3 +1,3 @@
-// Package install tests the ways to install kith, outside the checkout: with the go command from a
-// clone, and from the files of "make dist".
+// Package install tests kith outside the checkout: its installation with the go command and from the
+// files of "make dist", and the manual's procedures on machines with systemd.
 package install

@@ -20,8 +20,10 @@ import (
 
 // system is a real systemd in namespaces of its own; see testdata/boot. It ends with the test.
 type system struct {
-	t   *testing.T
-	pid string // of its systemd, as the test sees it
+	t       *testing.T
+	systemd *process.Process // the system crashes if you kill it
+	pid     string           // of that process
+	log     string           // the file with the output of systemd and of all units
 }
 
 // bootSystem ends the test unless it runs as root on a machine that allows namespaces and cgroups.
@@ -52,7 +54,7 @@ func bootSystem(t *testing.T) system {
 		}
 	})
 
-	s := system{t, strconv.Itoa(systemd.PID())}
+	s := system{t, systemd, strconv.Itoa(systemd.PID()), log.Name()}
 	wait.Until(t, "systemd runs", func() bool {
 		if !systemd.Running() {
 			t.Fatal("the system has ended")
