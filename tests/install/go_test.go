@@ -167,25 +167,33 @@ func TestCheckoutUsesOwnCode(t *testing.T) {
 	}
 }
 
-// TestTaggedModules releases the checkout under a later version, and installs it from the tags.
-func TestTaggedModules(t *testing.T) {
-	long.Test(t)
-	need.Program(t, "git", "git")
+// taggedVersion is later than that of any release.
+const taggedVersion = "0.999.0"
+
+// publishWithTags returns a repository in which the checkout is the release taggedVersion.
+func publishWithTags(t *testing.T) (repository string) {
 	repository, complete := publish(t)
 	if !complete {
 		t.Skip("the history of the repository is missing")
 	}
 
-	const version = "0.999.0"
 	clone := newShell(t, t.TempDir(), "GIT_CONFIG_GLOBAL="+os.DevNull)
 	clone.run("git", "clone", "--shared", repository, ".")
-	changelog := readFile(t, clone.dir, "CHANGELOG.md") + "\n## " + version + "\n\nThis release is commit " + clone.run("git", "rev-parse", "HEAD") + ".\n"
+	changelog := readFile(t, clone.dir, "CHANGELOG.md") + "\n## " + taggedVersion + "\n\nThis release is commit " + clone.run("git", "rev-parse", "HEAD") + ".\n"
 	must(t, os.WriteFile(filepath.Join(clone.dir, "CHANGELOG.md"), []byte(changelog), 0o644))
 	clone.run("git", "config", "user.name", "test") // make tags commits too
 	clone.run("git", "config", "user.email", "test@example.com")
 	clone.run("git", "commit", "--all", "--message=a release")
 	clone.run("make", "tags")
 	clone.run("git", "push", "--tags")
+	return repository
+}
+
+// TestTaggedModules releases the checkout under a later version, and installs it from the tags.
+func TestTaggedModules(t *testing.T) {
+	long.Test(t)
+	need.Program(t, "git", "git")
+	repository := publishWithTags(t)
 
 	bin := t.TempDir()
 	user := newShell(t, t.TempDir(), userEnv(t, repository, bin)...)
@@ -193,7 +201,7 @@ func TestTaggedModules(t *testing.T) {
 	for _, nested := range []string{"provider", "openstack", "contrib/otel", "contrib/certmagic", "contrib/grpc", "contrib/scs"} {
 		user.run("go", "get", module+"@v0.10.0")
 		user.run("go", "get", module+"/"+nested+"@latest")
-		if got := user.run("go", "list", "-m", "-f", "{{.Version}}", module); got != "v"+version {
+		if got := user.run("go", "list", "-m", "-f", "{{.Version}}", module); got != "v"+taggedVersion {
 			t.Errorf("after adding %s, the program has kith %s", nested, got)
 		}
 	}
@@ -201,5 +209,5 @@ func TestTaggedModules(t *testing.T) {
 
 	user.run("go", "install", module+"/openstack/cmd/kith-openstack@latest")
 	built := user.run("go", "version", "-m", filepath.Join(bin, "kith-openstack"))
-	wantText(t, "the modules of kith-openstack", built, module+"\tv"+version)
+	wantText(t, "the modules of kith-openstack", built, module+"\tv"+taggedVersion)
 }
