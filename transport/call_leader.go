@@ -33,12 +33,19 @@ func (m *Messenger) callLeader(ctx context.Context, request Message, o callOptio
 	}
 
 	var wait retryDelay
+	first := m.uptime()
 	for again := true; again; {
 		var reply Message
+		latest := m.uptime()
 		leader, err := m.config.Leader(ctx, o.leaderOf)
 		if err == nil {
 			asked = true
 			reply, err = m.request(ctx, leader, request, sendOptions{failFast: true})
+		}
+
+		// An attempt that had little time left says less than those that have used most of it.
+		if ctx.Err() != nil && isNotDone(err) && result.err != nil && m.uptime()-latest < latest-first {
+			break
 		}
 		result.add(reply, err)
 		if o.failFast || !o.mayRetry(err) {

@@ -2,10 +2,13 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kith-go/kith/internal/base/outcome"
 )
 
 // leaderConfig names a leader for all groups, and counts how often the cluster is asked.
@@ -101,4 +104,30 @@ func TestFormerLeaderRoutesPastItsStuckHandler(t *testing.T) {
 		client.callPlain(3, "work", Header{leaderHeader: "db"})
 		h.lastRequest(subjectRouted)
 	})
+}
+
+// TestLeaderCallReportsWhatTookItsTime: the deadline passes during a lookup, after others have found no leader.
+func TestLeaderCallReportsWhatTookItsTime(t *testing.T) {
+	noLeader, noAnswer := notDone(ErrUnreachable, "no leader"), notDone(outcome.ErrNoQuorum, "no answer")
+
+	for answersFor, want := range map[time.Duration]error{950 * time.Millisecond: ErrUnreachable, 100 * time.Millisecond: outcome.ErrNoQuorum} {
+		var began time.Time
+		config := Config{Leader: func(ctx context.Context, _ string) (string, error) {
+			if time.Since(began) < answersFor {
+				return "", noLeader
+			}
+			<-ctx.Done()
+			return "", noAnswer
+		}}
+
+		runVirtual(t, config, func(t *testing.T, h *harness) {
+			began = time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+
+			if _, err := h.Call(ctx, "work", nil, LeaderOf("db")); !errors.Is(err, want) {
+				t.Errorf("the cluster answers for %v: got %v, want %v", answersFor, err, want)
+			}
+		})
+	}
 }
