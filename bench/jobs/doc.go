@@ -10,7 +10,7 @@
 // A job's arguments are about 120 bytes of JSON.
 //
 //   - kith: three nodes with default settings. A majority syncs each new job, assignment and end. The
-//     worker is in a follower.
+//     worker is in a follower, and takes up to 128 short jobs in advance.
 //   - nats: three servers with "sync_interval: always", and a stream with three replicas and work queue
 //     retention. The client is connected to the stream's leader. It uses Consume, which fetches 500
 //     messages in advance, and does not wait for its acknowledgements. MaxAckPending is 10,000.
@@ -20,7 +20,7 @@
 //   - river: one PostgreSQL server without replicas, which syncs each commit. FetchCooldown is its
 //     minimum of 1 ms instead of 100, and FetchPollInterval is 20 ms instead of a second. Adds without
 //     a worker keep the default, which makes them faster. The pool has 32 connections, shared_buffers is
-//     512 MB, and the table is vacuumed before a worker starts.
+//     512 MB, and the table is vacuumed before a worker starts. It fetches jobs only for free slots.
 //
 // # Measurements
 //
