@@ -55,7 +55,7 @@ func listAll(ctx context.Context, to bulkConn, prefix string, want int) error {
 	return err
 }
 
-// jsonText returns a value like those of most programs. Its quotes must be escaped in kith's JSON.
+// jsonText returns a typical JSON value. Its quotes must be escaped in kith's JSON.
 func jsonText(size int) []byte {
 	const part = `{"name":"worker-12","port":8080},`
 	return []byte(strings.Repeat(part, size/len(part)+1)[:size])

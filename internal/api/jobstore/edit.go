@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// editOverhead is the number of operations that an Edit adds to those of its jobs: three counters,
+	// editOverhead is the number of operations that an Edit needs besides its jobs' own: three counters,
 	// the loan, and two of the caller.
 	editOverhead = 6
 	// failureReserve is half of what [Borrow] lends. The other half stays free for assignments.

@@ -39,7 +39,7 @@ type Queue struct {
 	settings *Settings
 }
 
-// Open returns the queue with this name. With nil settings, those of the queue's last leader apply.
+// Open returns the queue with this name. Without settings, it uses the last leader's.
 func Open(r replica.Replica, store *kv.Store, name string, settings *Settings) *Queue {
 	return &Queue{Keys: KeysOf(name), Err: CheckName(name), replica: r, store: store, settings: settings}
 }

@@ -162,7 +162,7 @@ func (d *diagnosis) coverage(c Coverage) {
 	d.fine(aboutFleet, "%s", text)
 }
 
-// stillRunning returns those of the observers that have answered a probe on both ports. So they have
+// stillRunning returns the observers that have answered a probe on both ports. So they have
 // not just stopped, and they carry messages.
 func (d *diagnosis) stillRunning(observers []string) (running []string) {
 	for _, n := range d.nodes {

@@ -151,7 +151,7 @@ func differingPeers(a, b *peers.Peers) (names []string) {
 	return names
 }
 
-// fieldsOf returns the fields that differingPeers compares, for those of the named peers that list has.
+// fieldsOf returns the fields that differingPeers compares, for each named peer that list has.
 func fieldsOf(list *peers.Peers, names []string) listdiff.Entries {
 	all := make(listdiff.Entries)
 	for _, name := range names {
