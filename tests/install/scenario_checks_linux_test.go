@@ -65,7 +65,7 @@ func (s *scenario) raftMembers() (names []string) {
 
 // checkOrders checks that each order has its key, and that the journal has applied it once.
 func (s *scenario) checkOrders() {
-	keys := strings.Fields(s.member().run("kith ls orders/"))
+	stored := strings.Fields(s.member().run("kith call audit ''"))
 	applied := make(map[string]int)
 	for shard := range 2 {
 		var export struct {
@@ -78,7 +78,7 @@ func (s *scenario) checkOrders() {
 	}
 
 	for _, number := range s.acknowledged("orders") {
-		if hasKey := slices.Contains(keys, "orders/"+number); !hasKey || applied[number] != 1 {
+		if hasKey := slices.Contains(stored, number); !hasKey || applied[number] != 1 {
 			s.t.Errorf("order %s has its key: %t; the journal has applied it %d times", number, hasKey, applied[number])
 		}
 	}

@@ -58,7 +58,6 @@ func TestScenario(t *testing.T) {
 			s.checkParcels()
 			s.checkPrimaries()
 			s.awaitHealth()
-			t.Log(s.member().run("kith doctor"))
 		})
 	}
 }
@@ -220,7 +219,7 @@ func (s *scenario) drainPrimary() {
 }
 
 // shrink removes the primary and a new machine. The play gives each machine the list, and restarts
-// those that stay. Its first run ends after the second machine.
+// those that stay. Its first run ends after the second machine. A server's list has then reached all of them.
 func (s *scenario) shrink() {
 	all := s.members
 	s.members = []string{"bravo", "charlie", "echo"}
@@ -234,7 +233,12 @@ func (s *scenario) shrink() {
 	}
 
 	play(all[:2])
-	time.Sleep(20 * time.Second) // for the lists to do harm
+	if !s.hasServer {
+		time.Sleep(100 * time.Second) // longer than a removal by lists takes
+		if got := s.raftMembers(); !slices.Equal(got, all) {
+			s.t.Fatalf("two of five lists have changed the members to %v", got)
+		}
+	}
 	s.awaitProgress()
 	play(all)
 
@@ -279,11 +283,13 @@ func (s *scenario) restore() {
 	s.awaitPrimary("bravo")
 }
 
-// awaitProgress waits until each client has further successes.
+// awaitProgress waits until each client has further successes, and further jobs have run.
 func (s *scenario) awaitProgress() {
 	s.t.Helper()
 	for _, kind := range s.clients {
-		s.awaitLines(kind + ":")
+		if s.awaitLines(kind + ":"); kind == "parcels" {
+			s.awaitLines("shipped:")
+		}
 	}
 }
 

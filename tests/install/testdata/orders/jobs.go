@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/kith-go/kith/jobs"
@@ -26,5 +27,6 @@ func ship(ctx context.Context, j *jobs.Job[string]) error {
 	}
 
 	j.Txn.Then(kv.OpSet("shipped/"+j.ID, nil), kv.OpAdd("shipments", 1))
+	fmt.Println("shipped:", j.ID)
 	return nil
 }

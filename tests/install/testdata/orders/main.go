@@ -19,7 +19,9 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-type order struct{ Customer, TakenBy string }
+const pause = 50 * time.Millisecond
+
+type order struct{ ID, TakenBy string }
 
 // addJobs is replaced if the program is built with jobs.go.
 var addJobs = func(*replica.Replica) {}
@@ -45,6 +47,9 @@ func run(_ context.Context, r *replica.Replica) error {
 		return primary(ctx, node, ledger)
 	})
 
+	if err := node.Handle("audit", audit(node)); err != nil {
+		return err
+	}
 	addJobs(r)
 	return r.Wait()
 }
@@ -61,14 +66,28 @@ func keepJournal(ctx context.Context, s *shard.Shard) error {
 	return machine.Serve(nil)
 }
 
+// audit replies with the IDs that the stored orders hold.
+func audit(node *kith.Node) transport.Handler {
+	return func(ctx context.Context, _ transport.Message) (reply transport.Message, _ error) {
+		for item, err := range ordersOf(node).All(ctx) {
+			if err != nil {
+				return reply, err
+			}
+			reply.Body = fmt.Appendln(reply.Body, item.Value.ID)
+		}
+		return reply, nil
+	}
+}
+
+func ordersOf(node *kith.Node) *kv.View[order] { return kv.Typed[order](node.KV(), "orders/", nil) }
+
 // primary takes orders, which are safe to repeat.
 func primary(ctx context.Context, node *kith.Node, ledger *shard.Set) error {
-	orders := kv.Typed[order](node.KV(), "orders/", nil)
 	stillPrimary := kv.IfHeld(group.MemberOf(ctx).First(1))
 
 	err := node.Handle("order", func(ctx context.Context, m transport.Message) (transport.Message, error) {
 		id := string(m.Body)
-		if _, err := orders.Set(ctx, id, order{"acme", node.Name()}, stillPrimary); err != nil {
+		if _, err := ordersOf(node).Set(ctx, id, order{id, node.Name()}, stillPrimary); err != nil {
 			return transport.Message{}, err
 		}
 
@@ -81,12 +100,13 @@ func primary(ctx context.Context, node *kith.Node, ledger *shard.Set) error {
 	defer node.Unhandle("order")
 
 	began := time.Now()
-	for now := began; ctx.Err() == nil; now = time.Now() {
-		fmt.Println("primary:", node.Name(), began.UnixNano(), now.UnixNano())
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-		}
+	report := func() { fmt.Println("primary:", node.Name(), began.UnixNano(), time.Now().UnixNano()) }
+	for ; ctx.Err() == nil; time.Sleep(pause) {
+		report()
 	}
+
+	// Each change of the primary is orderly, so the next one must also wait for this clean-up.
+	time.Sleep(4 * pause)
+	report()
 	return nil
 }

@@ -28,7 +28,7 @@ def succeeds(number):
 
 for number in map(str, itertools.count(1)):
     while True:
-        time.sleep(0.2)
+        time.sleep(0.02 if kind == "orders" else 0.2)
         try:
             if succeeds(number):
                 break
