@@ -85,7 +85,7 @@ func buildGuide(t *testing.T) (guide, files string) {
 	return guide, files
 }
 
-// saveFiles writes the files that a page tells its reader to save.
+// saveFiles writes each code block that follows "as `NAME`:" to dir/NAME.
 func saveFiles(t *testing.T, page, dir string) {
 	for _, m := range savedFile.FindAllStringSubmatch(page, -1) {
 		must(t, os.WriteFile(filepath.Join(dir, m[1]), []byte(m[2]), 0o600))

@@ -167,7 +167,7 @@ func TestCheckoutUsesOwnCode(t *testing.T) {
 	}
 }
 
-// taggedVersion is later than that of any release.
+// taggedVersion is higher than every real release, so @latest selects it.
 const taggedVersion = "0.999.0"
 
 // publishWithTags returns a repository in which the checkout is the release taggedVersion.

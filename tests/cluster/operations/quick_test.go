@@ -264,7 +264,8 @@ func sendDuringLeave(t *testing.T, c *kithtest.Cluster, sender *kith.Node, name 
 		sim.Must(t, receiver.Send(t.Context(), name, "note", nil))
 		sending.Go(func() {
 			for {
-				if time.Sleep(lateWork / 4); receiver.Send(t.Context(), name, "note", nil) != nil {
+				time.Sleep(lateWork / 4)
+				if receiver.Send(t.Context(), name, "note", nil) != nil {
 					return
 				}
 			}
