@@ -105,8 +105,7 @@ func (j *bulkJob) Run(ctx context.Context, c client) (any, error) {
 	}
 
 	after, err := harness.CPUTime(j.PIDs)
-	slices.Sort(took)
-	return &bulkResult{took[bulkRepeats/2], (after - before) / bulkRepeats}, err
+	return &bulkResult{harness.Median(took), (after - before) / bulkRepeats}, err
 }
 
 // bulkFillJob writes the keys that bulkOperations read.
