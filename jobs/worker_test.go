@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/jobs"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -19,6 +20,7 @@ import (
 )
 
 func TestRollingRestartRepeatsNoJob(t *testing.T) {
+	long.Test(t)
 	var runs, interrupted atomic.Int64
 	setup{nodes: 3, slots: 2, work: func(ctx context.Context, _ *kith.Node, j *job) error {
 		runs.Add(1)
@@ -143,6 +145,7 @@ func (c *cluster) addBacklog(count int) {
 
 // The two commits between jobs take longer than a job. Six slots need two seconds if they never wait.
 func TestSlotsDoNotWaitBetweenShortJobs(t *testing.T) {
+	long.Test(t)
 	const count = 1200
 	var runs atomic.Int64
 	setup{nodes: 3, slots: 2, work: func(ctx context.Context, _ *kith.Node, _ *job) error {

@@ -188,6 +188,7 @@ func TestManyDisconnectsShareAReload(t *testing.T) {
 
 // Ann loses her rights, and gets them back. No ID that her tab has or can make shows the time between.
 func TestReturningMemberReloads(t *testing.T) {
+	long.Test(t)
 	for name, tt := range map[string]struct {
 		away  time.Duration
 		again []string // the topics of the Disconnect at her return

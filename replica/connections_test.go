@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/forward"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/replica"
 )
 
@@ -113,6 +114,7 @@ func TestLateSocketIsNamed(t *testing.T) {
 
 // alpha leads, so it serves its own sockets, and bravo relays them.
 func TestForwardedSockets(t *testing.T) {
+	long.Test(t)
 	for _, endless := range []bool{true, false} {
 		for _, entry := range []string{"alpha", "bravo"} {
 			t.Run(fmt.Sprint(entry, " endless=", endless), func(t *testing.T) { testForwardedSocket(t, entry, endless) })

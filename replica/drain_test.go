@@ -55,6 +55,7 @@ func (w *workload) started() int {
 }
 
 func TestDrainOutlastsRestart(t *testing.T) {
+	long.Test(t)
 	withShop(t, 3, some("Lead by PID", "shards"), func(s *shop) {
 		s.drain("alpha")
 		s.want(10*time.Second, "b bc")
@@ -138,6 +139,7 @@ func TestDrainEndsWithTheRemoval(t *testing.T) {
 }
 
 func TestNodeThatHasNeverPassedGetsNoWork(t *testing.T) {
+	long.Test(t)
 	for _, fault := range []string{"fails", hangs} {
 		t.Run(fault, func(t *testing.T) {
 			withShop(t, 3, some("Lead by PID", "shards"), func(s *shop) {
@@ -159,6 +161,7 @@ func TestNodeThatHasNeverPassedGetsNoWork(t *testing.T) {
 }
 
 func TestSharedFaultMovesOnlyLeaders(t *testing.T) {
+	long.Test(t)
 	withShop(t, 3, some("Lead by PID", "shards", "services"), func(s *shop) {
 		shards := s.work[1].started()
 		for _, name := range []string{"alpha", "bravo"} {
@@ -220,6 +223,7 @@ func leaders(n int, options ...group.Option) []kind {
 }
 
 func TestLeadersReturnToTheOrderOfTheirPIDs(t *testing.T) {
+	long.Test(t)
 	for n := 1; n <= 3; n++ {
 		withShop(t, 4, leaders(n, group.ByPID(n), group.Preempt(5*time.Second)), func(s *shop) {
 			s.Leave("alpha")
@@ -236,6 +240,7 @@ func TestLeadersReturnToTheOrderOfTheirPIDs(t *testing.T) {
 }
 
 func TestDrainingLeadersGiveWay(t *testing.T) {
+	long.Test(t)
 	for name, c := range map[string]struct {
 		nodes, leaders int
 		options        []group.Option
@@ -342,6 +347,7 @@ func TestClusterWithoutDrainsDoesNoWorkForThem(t *testing.T) {
 
 // A tool that lists only ready nodes must get the time to list a node again.
 func TestOmittedNodeDrainsOnlyWhenItsRemovalIsDue(t *testing.T) {
+	long.Test(t)
 	withShop(t, 4, some("Lead", "shards"), func(s *shop) {
 		s.omit("alpha")
 		s.want(85*time.Second, "a abcd")

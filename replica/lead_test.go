@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/replica"
@@ -21,6 +22,7 @@ func (r *running) hasProblem(parts ...string) bool {
 }
 
 func TestFailingLeaderStopsNoReplica(t *testing.T) {
+	long.Test(t)
 	for cause, fail := range map[string]func() error{
 		"no database":  func() error { return fmt.Errorf("no database: %w, %w", kv.ErrInvalid, kith.ErrClosed) },
 		"returned nil": func() error { return nil },
@@ -72,6 +74,7 @@ func TestFailingLeaderStopsNoReplica(t *testing.T) {
 
 // Each replica fails only every 90 s, because it waits for the others' turns.
 func TestSlowlyFailingLeaderIsReported(t *testing.T) {
+	long.Test(t)
 	virtual(t, 3, func(t *testing.T, c *cluster) {
 		var last *running
 		for _, name := range kithtest.Names(3) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/replica"
 	"github.com/kith-go/kith/service"
@@ -185,6 +186,7 @@ func TestScheduledCallFinishes(t *testing.T) {
 }
 
 func TestNoScheduledCallDuringLinger(t *testing.T) {
+	long.Test(t)
 	virtual(t, 3, func(t *testing.T, c *cluster) {
 		s := schedule(c, replica.Config{Linger: new(90 * time.Second)}, time.Second)
 		first := <-s.began
@@ -304,6 +306,7 @@ func TestLateWorkIsNamed(t *testing.T) {
 
 // All work ignores its context, and there is no majority. The limits are those of the overview.
 func TestLongestStop(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		shards bool
 		limit  time.Duration
@@ -342,6 +345,7 @@ func TestLongestStop(t *testing.T) {
 
 // The last replicas of a cluster that is shut down have no majority, which is no failure.
 func TestMajorityLostDuringStop(t *testing.T) {
+	long.Test(t)
 	for _, after := range []time.Duration{0, time.Second, 8 * time.Second} {
 		virtual(t, 3, func(t *testing.T, c *cluster) {
 			r := c.start("alpha", replica.Config{Linger: new(8 * time.Second)}, func(ctx context.Context, r *replica.Replica) error {

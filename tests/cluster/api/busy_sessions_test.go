@@ -222,6 +222,7 @@ func TestSilentLeaderEndsNoSession(t *testing.T) {
 
 // The majority of a punctual leader needs a late voter after the crash of a punctual one.
 func TestLeaderAdaptsWhenFastVoterCrashes(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 5, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		sim.AwaitReady(t, c)
 		leader := sim.AwaitLeader(t, c)

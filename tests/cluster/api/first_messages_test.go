@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/tests/sim"
@@ -15,6 +16,7 @@ import (
 
 // In a full mesh and in a fleet, each node publishes right after each has subscribed.
 func TestPublicationRightAfterSubscribe(t *testing.T) {
+	long.Test(t)
 	for _, size := range []int{3, 7} {
 		kithtest.Virtual(t, size, kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}, func(t *testing.T, c *kithtest.Cluster) {
 			sim.AwaitReady(t, c)

@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/tests/sim"
 )
 
 // The ages of locks and shards count in agreed time. An observer has the leader's time, even without writes.
 func TestObserverFollowsLeaderTime(t *testing.T) {
+	long.Test(t)
 	const fault = 30 * time.Second
 	for name, happen := range map[string]func(*testing.T, *kithtest.Cluster){
 		"it outlives the majority": func(t *testing.T, c *kithtest.Cluster) {

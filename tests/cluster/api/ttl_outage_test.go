@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"
@@ -31,6 +32,7 @@ func makeLeader(t *testing.T, c *kithtest.Cluster, name string) {
 }
 
 func TestTTLIsKeptWhenSurvivorLeads(t *testing.T) {
+	long.Test(t)
 	const ttl = 10 * time.Minute
 	for name, tc := range map[string]struct {
 		quiet, outage time.Duration
@@ -89,6 +91,7 @@ func TestTTLIsKeptInPartitionOfAll(t *testing.T) {
 }
 
 func TestExpiryOfManyKeys(t *testing.T) {
+	long.Test(t)
 	const keys, perTxn = 60_000, 100
 	for name, latency := range map[string]time.Duration{"near": 0, "far": 25 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/sim"
@@ -12,6 +13,7 @@ import (
 
 // All nodes restart together, and nothing else is written. A run loses at most 10 s, or an eighth of its time.
 func TestTTLAcrossRestarts(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		nodes    int
 		ttl, run time.Duration
@@ -55,6 +57,7 @@ func TestTTLAcrossRestarts(t *testing.T) {
 
 // Each run is too short for the leader to record the time by itself. It stops last, without a majority.
 func TestTTLInShortRuns(t *testing.T) {
+	long.Test(t)
 	for _, size := range []int{1, 3} {
 		sim.WithVoters(t, size, func(t *testing.T, c *kithtest.Cluster) {
 			sim.NoError(c.Node("alpha").KV().Set(t.Context(), "key", nil, kv.TTL(20*time.Second)))

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/sim"
@@ -36,6 +37,7 @@ func checkShownTTL(t *testing.T, c *kithtest.Cluster, written kv.Revision, expir
 
 // The pause is so short that the leader records no time during it.
 func TestTTLCountsDownWithoutWrites(t *testing.T) {
+	long.Test(t)
 	const ttl, pause = 24 * time.Hour, 8 * time.Second
 	nothing := func(*testing.T, *kithtest.Cluster) {}
 

@@ -77,6 +77,7 @@ func TestUnreachableAddressIsReported(t *testing.T) {
 
 // The state directory says which entry is the node's, whatever its host is called.
 func TestNodeIsRecognisedByDirectory(t *testing.T) {
+	long.Test(t)
 	for _, dir := range []string{"/state", ""} {
 		t.Setenv("STATE_DIRECTORY", "/default")
 		sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {

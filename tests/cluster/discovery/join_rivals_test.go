@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
@@ -49,6 +50,7 @@ func expectOneCluster(t *testing.T, nodes []*kith.Node) {
 
 // Empty nodes that find each other through Join end in one cluster, whatever their lists are.
 func TestRivalsFormOneCluster(t *testing.T) {
+	long.Test(t)
 	for name, setups := range map[string][]string{
 		"same seeds":         {"1/123", "2/123", "3/123"},
 		"two seeds":          {"1/23", "2/23", "3/23"},
@@ -70,6 +72,7 @@ func TestRivalsFormOneCluster(t *testing.T) {
 
 // The starts may be any time apart, also about as long as a node listens.
 func TestRivalsThatStartInTurn(t *testing.T) {
+	long.Test(t)
 	for seed := range uint64(4) {
 		sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 			machines, random := newRivals(t, c, "1/123", "2/123", "3/123"), rand.New(rand.NewPCG(seed, 0))

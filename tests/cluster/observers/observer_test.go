@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/sim"
@@ -108,6 +109,7 @@ func checkPacing(t *testing.T, leader, watching, idle *kith.Node) {
 }
 
 func TestObserverCrashIsDetected(t *testing.T) {
+	long.Test(t)
 	for _, victims := range [][]string{{"web-1"}, {"web-1", "leader"}} {
 		t.Run(strings.Join(victims, " and "), func(t *testing.T) {
 			sim.WithObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
@@ -159,6 +161,7 @@ func TestSilentObserver(t *testing.T) {
 
 // A write whose result was on its way when the cluster forgot the observer takes effect once (S8).
 func TestWriteOfForgottenObserver(t *testing.T) {
+	long.Test(t)
 	for name, snapshotBytes := range map[string]int64{"it reads the log": 0, "it needs a snapshot": 2 << 10} {
 		t.Run(name, func(t *testing.T) {
 			sim.WithObservers(t, 1, kithtest.Options{SnapshotBytes: snapshotBytes}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
@@ -252,6 +255,7 @@ func TestKillingHalfOfTheObservers(t *testing.T) {
 }
 
 func TestObserverOutlivesAllVoters(t *testing.T) {
+	long.Test(t)
 	for _, paused := range []bool{false, true} {
 		t.Run(fmt.Sprint("paused=", paused), func(t *testing.T) {
 			opts := sim.Quietly()
@@ -291,6 +295,7 @@ func TestObserverOutlivesAllVoters(t *testing.T) {
 // Voters that have all lost their disks do not form the cluster again beside its observers: tokens would
 // begin again.
 func TestObserversPreventAnotherBootstrap(t *testing.T) {
+	long.Test(t)
 	sim.WithObservers(t, 1, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		for _, name := range kithtest.Names(3) {
 			c.Kill(name)
@@ -355,6 +360,7 @@ func TestObserverBehindOneWayFirewall(t *testing.T) {
 
 // The cluster forgets an observer that seems to have crashed, but not that it has said so (S12).
 func TestForgedRefusalsOfObserverAreRecorded(t *testing.T) {
+	long.Test(t)
 	opts, networks := sim.RefusingNetworks(sim.TrustRefusals)
 	sim.WithObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		sim.MustAcquire(t, observers[0], "db")
