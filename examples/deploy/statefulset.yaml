@@ -122,7 +122,7 @@ spec:
             matchLabels: {app: kith}
       containers:
         - name: kith
-          image: "ghcr.io/kith-go/kith:0.14.0-dev"
+          image: "ghcr.io/kith-go/kith:0.14.0"
           imagePullPolicy: IfNotPresent
           command:
             - kith

@@ -221,7 +221,7 @@ spec:
             matchLabels: {app: fleet-kith}
       containers:
         - name: kith
-          image: "ghcr.io/kith-go/kith:0.14.0-dev"
+          image: "ghcr.io/kith-go/kith:0.14.0"
           imagePullPolicy: IfNotPresent
           command:
             - kith
