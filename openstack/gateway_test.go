@@ -132,6 +132,7 @@ func TestUploadWithUnknownOutcome(t *testing.T) {
 		c := behindGateway(t, isManifest, func(_ http.ResponseWriter, r *http.Request, cloud http.Handler) {
 			cloud.ServeHTTP(httptest.NewRecorder(), r)
 			cancel()
+			<-r.Context().Done() // an empty reply could reach the client before it notices
 		})
 
 		if err := uploadLarge(ctx, c, container, "a", version("1")); !errors.Is(err, context.Canceled) {
